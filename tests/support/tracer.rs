@@ -55,6 +55,13 @@ impl Tracer {
         Tracer::attach(pid, &["-e", &inject]).unwrap_or_else(|why| panic!("{why}"))
     }
 
+    /// Keeps the process from syncing this file, or the temporary one that replaces it.
+    pub fn hold_sync(pid: u32, path: &Path) -> Tracer {
+        let (path, hold) = (path.to_str().unwrap(), "inject=fsync,fdatasync:delay_enter=600000000");
+        let options = ["-P", path, "-P", &format!("{path}.tmp"), "-e", hold];
+        Tracer::attach(pid, &options).unwrap_or_else(|why| panic!("{why}"))
+    }
+
     /// Kills the process before its first call of one of these on `path`. A file that is renamed
     /// counts by its old name.
     pub fn kill_at(pid: u32, calls: &str, path: &Path) -> Tracer {

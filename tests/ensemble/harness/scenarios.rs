@@ -33,11 +33,19 @@ pub fn read(client: &mut ZooKeeper, path: &str) -> Option<Vec<u8>> {
 
 /// Sends a create and waits for no answer.
 pub fn send_create(client: &mut ZooKeeper, path: &str) {
+    send_create_with_flags(client, path, 0);
+}
+
+pub fn send_create_ephemeral(client: &mut ZooKeeper, path: &str) {
+    send_create_with_flags(client, path, 1);
+}
+
+fn send_create_with_flags(client: &mut ZooKeeper, path: &str, flags: i32) {
     let request = CreateRequest {
         path: path.into(),
         data: Some(b"lost".as_slice().into()),
         acl: Acl::open_unsafe(),
-        flags: 0,
+        flags,
     };
     client.send(OpCode::Create, &request).unwrap();
 }

@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use super::held_guarantees::move_to;
 use super::status::expect;
 use crate::harness::administered::{Administered, patient};
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
 use crate::harness::release::Release;
 use crate::harness::scenarios::{
-    create, create_ephemeral, read, start_with_leader_3, stop_and_compare,
+    create, create_ephemeral, read, send_create_ephemeral, start_with_leader_3, stop_and_compare,
 };
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
@@ -241,4 +242,90 @@ fn a_follower_joins_a_leader_with_a_copied_tree_whose_disk_hangs() {
     create(&mut cluster.node(1).session(), "/after", b"");
     drop(hung);
     cluster.await_that("the mark is removed", || (!mark.exists()).then_some(()));
+}
+
+/// 3 wins an election, and cannot sync its new epoch until `followers` have timed out.
+fn check_winner_whose_disk_hangs(voters: [Target; 3], followers: &[usize]) {
+    let setup = ClusterSetup::new(&voters).tick(500).conf("initLimit=12\nforceSync=yes");
+    if !setup.is_possible() || !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    create(&mut cluster.node(3).session(), "/before", b"");
+    cluster.await_same_logs(ALL);
+    let epoch = cluster.node(3).version_dir().join("currentEpoch");
+    let hung = Tracer::hold_sync(cluster.node(3).pid().unwrap(), &epoch);
+    [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    cluster.await_that("3 stops serving", || cluster.node(3).mode().is_none().then_some(()));
+    let old_epoch = cluster.node(2).epoch("currentEpoch");
+    cluster.spawn(2);
+    cluster.await_that("2 joins", || {
+        (cluster.node(2).epoch("currentEpoch") > old_epoch).then_some(())
+    });
+    let elections = |cluster: &Cluster| cluster.node(2).log().matches("New election").count();
+    let before = elections(&cluster);
+    if followers.contains(&1) {
+        cluster.spawn(1);
+    }
+    cluster.await_that("2 times out", || (elections(&cluster) > before).then_some(()));
+    if voters[2] == Z && followers.contains(&1) {
+        let leader = cluster.await_leader(followers);
+        create(&mut cluster.node(leader).session(), "/meanwhile", b"");
+    }
+    drop(hung);
+    cluster.await_serving(&[2, 3]);
+    cluster.start_all();
+    assert!(read(&mut cluster.node(3).session(), "/before").is_some());
+    stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn javas_followers_replace_a_winner_whose_disk_hangs() {
+    check_winner_whose_disk_hangs([J, J, Z], &[1, 2]);
+}
+
+#[test]
+fn a_winner_whose_disk_recovers_makes_a_quorum_with_java_while_a_voter_is_down() {
+    check_winner_whose_disk_hangs([Z, J, Z], &[2]);
+    check_winner_whose_disk_hangs([Z, Z, J], &[2]);
+}
+
+/// Whether a session outlives its timeout at our observer, while the followers cannot sync its upgrade.
+fn outlives_its_upgrade(followers: Target) -> Option<bool> {
+    let setup = without_timeouts(&[followers, followers, J])
+        .observers(&[Z])
+        .observer_masters()
+        .conf("localSessionsEnabled=true\nlocalSessionsUpgradingEnabled=true\nforceSync=yes");
+    if !setup.is_possible() || !Tracer::is_possible() {
+        return None;
+    }
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    let hung = [1, 2].map(|id| hang_disk(&cluster, id));
+    let begin_upgrade = |timeout_ms, path| {
+        let mut client = cluster.node(3).client(timeout_ms);
+        send_create_ephemeral(&mut client, path);
+        let id = format!("0x{:x}", client.credentials().id.0);
+        cluster.node(3).await_log(&format!("Upgrading session {id}"));
+        (client, format!("Expiring session {id}"))
+    };
+    let (old, expiry) = begin_upgrade(6000, "/active");
+    let (_silent, later_expiry) = begin_upgrade(9000, "/silent");
+    let mut active = move_to(&cluster, 4, &old);
+    cluster.await_that("the silent session expires", || {
+        active.ping().unwrap();
+        cluster.node(3).log().contains(&later_expiry).then_some(())
+    });
+    drop(hung);
+    Some(!cluster.node(3).log().contains(&expiry))
+}
+
+#[test]
+fn unlike_javas_observer_master_ours_reports_a_session_whose_upgrade_is_in_flight() {
+    for (followers, lives) in [(Z, true), (J, false)] {
+        let Some(has_lived) = outlives_its_upgrade(followers) else { return };
+        assert_eq!(has_lived, lives, "{followers:?}");
+    }
 }
