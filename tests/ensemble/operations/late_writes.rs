@@ -174,9 +174,9 @@ fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
     }
     let mut cluster = Cluster::prepare(&setup);
     start_with_leader_3(&mut cluster);
-    for &id in ids {
+    let reconnect = |id: usize, round: u32| {
         let mut old = Vec::from_iter((0..20).map(|_| cluster.node(id).session()));
-        let path = |name, index| format!("/{name}-{id}-{index}");
+        let path = |name, index| format!("/{name}-{id}-{round}-{index}");
         for (index, client) in old.iter_mut().enumerate() {
             send_create(client, &path("old", index));
         }
@@ -190,6 +190,13 @@ fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
             let mut zxid = |name| Some(client.exists(&path(name, index), false).unwrap()?.czxid);
             assert!(zxid("old") < zxid("new"), "client {index} of server {id}");
         }
+    };
+    for &id in ids {
+        let has_waited = (0..10).any(|round| {
+            reconnect(id, round);
+            cluster.node(id).metric("stale_requests_dropped").unwrap() != "0"
+        });
+        assert!(has_waited, "no write was waiting at server {id}");
     }
 }
 
