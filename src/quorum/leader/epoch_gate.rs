@@ -104,7 +104,11 @@ impl EpochGate {
 
     /// Called when the epoch is durable. Tells the learners, and returns the zxid of NEWLEADER.
     pub fn epoch_begins(&self) -> Zxid {
-        let epoch = self.state.lock().core.accepted_epoch_written();
+        let mut state = self.state.lock();
+        let epoch = state.core.accepted_epoch_written();
+        // The disk works again, and this server cannot start without followers.
+        state.failover.iter_mut().for_each(|it| it.is_start_overdue = false);
+        drop(state);
         self.has_changed.notify_all();
         Zxid::new(epoch, 0)
     }
@@ -196,6 +200,20 @@ impl EpochGate {
         if state.is_over { Err(LearnerError::Stopped) } else { Ok(()) }
     }
 
+    /// A learner's wait for a step in which the leader's own thread writes a file.
+    fn wait_for_disk(
+        &self,
+        state: &mut MutexGuard<'_, GateState>,
+        deadline: Instant,
+        what: &'static str,
+    ) -> Result<(), LearnerError> {
+        self.wait(state, deadline, what).inspect_err(|_| {
+            if let Some(joining) = &mut state.failover {
+                joining.is_start_overdue |= Instant::now() >= deadline;
+            }
+        })
+    }
+
     fn deadline(&self) -> Instant {
         Instant::now() + Duration::from_millis(self.peer.init_timeout_ms())
     }
@@ -232,7 +250,7 @@ impl EpochMaster for EpochGate {
             if let Some(epoch) = state.core.epoch() {
                 return Ok(epoch);
             }
-            self.wait(&mut state, deadline, "epoch from quorum")?;
+            self.wait_for_disk(&mut state, deadline, "epoch from quorum")?;
         }
     }
 
@@ -293,10 +311,7 @@ impl EpochMaster for EpochGate {
         let deadline = self.deadline();
         let mut state = self.state.lock();
         while !state.is_serving {
-            if let Err(error) = self.wait(&mut state, deadline, "the server to start") {
-                state.failover.iter_mut().for_each(|it| it.is_start_overdue = true);
-                return Err(error);
-            }
+            self.wait_for_disk(&mut state, deadline, "the server to start")?;
         }
         Ok(())
     }

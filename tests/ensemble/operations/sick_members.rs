@@ -244,8 +244,10 @@ fn a_follower_joins_a_leader_with_a_copied_tree_whose_disk_hangs() {
     cluster.await_that("the mark is removed", || (!mark.exists()).then_some(()));
 }
 
-/// 3 wins an election, and cannot sync its new epoch until `followers` have timed out.
-fn check_winner_whose_disk_hangs(voters: [Target; 3], followers: &[usize]) {
+const EPOCH_FILES: [&str; 2] = ["acceptedEpoch", "currentEpoch"];
+
+/// 3 wins an election, and cannot sync this file until `followers` have timed out.
+fn check_winner_whose_disk_hangs(voters: [Target; 3], followers: &[usize], file: &str) {
     let setup = ClusterSetup::new(&voters).tick(500).conf("initLimit=12\nforceSync=yes");
     if !setup.is_possible() || !Tracer::is_possible() {
         return;
@@ -254,17 +256,17 @@ fn check_winner_whose_disk_hangs(voters: [Target; 3], followers: &[usize]) {
     start_with_leader_3(&mut cluster);
     create(&mut cluster.node(3).session(), "/before", b"");
     cluster.await_same_logs(ALL);
-    let epoch = cluster.node(3).version_dir().join("currentEpoch");
+    let epoch = cluster.node(3).version_dir().join(file);
     let hung = Tracer::hold_sync(cluster.node(3).pid().unwrap(), &epoch);
     [1, 2].into_iter().for_each(|id| cluster.node(id).pause());
     [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
     cluster.await_that("3 stops serving", || cluster.node(3).mode().is_none().then_some(()));
-    let old_epoch = cluster.node(2).epoch("currentEpoch");
+    let count = |cluster: &Cluster, text| cluster.node(2).log().matches(text).count();
+    let connections = |cluster: &Cluster| count(cluster, "Successfully connected to leader");
+    let elections = |cluster: &Cluster| count(cluster, "New election");
+    let before = connections(&cluster);
     cluster.spawn(2);
-    cluster.await_that("2 joins", || {
-        (cluster.node(2).epoch("currentEpoch") > old_epoch).then_some(())
-    });
-    let elections = |cluster: &Cluster| cluster.node(2).log().matches("New election").count();
+    cluster.await_that("2 joins", || (connections(&cluster) > before).then_some(()));
     let before = elections(&cluster);
     if followers.contains(&1) {
         cluster.spawn(1);
@@ -283,13 +285,17 @@ fn check_winner_whose_disk_hangs(voters: [Target; 3], followers: &[usize]) {
 
 #[test]
 fn javas_followers_replace_a_winner_whose_disk_hangs() {
-    check_winner_whose_disk_hangs([J, J, Z], &[1, 2]);
+    for file in EPOCH_FILES {
+        check_winner_whose_disk_hangs([J, J, Z], &[1, 2], file);
+    }
 }
 
 #[test]
 fn a_winner_whose_disk_recovers_makes_a_quorum_with_java_while_a_voter_is_down() {
-    check_winner_whose_disk_hangs([Z, J, Z], &[2]);
-    check_winner_whose_disk_hangs([Z, Z, J], &[2]);
+    for file in EPOCH_FILES {
+        check_winner_whose_disk_hangs([Z, J, Z], &[2], file);
+        check_winner_whose_disk_hangs([Z, Z, J], &[2], file);
+    }
 }
 
 /// Whether a session outlives its timeout at our observer, while the followers cannot sync its upgrade.
