@@ -722,3 +722,20 @@ fn an_observer_without_a_log_goes_back_to_its_snapshot_when_it_has_to_cut() {
     });
     assert_eq!(zxid, Zxid(0));
 }
+
+#[test]
+fn a_winner_that_closes_without_an_answer_is_tried_only_for_init_limit() {
+    let learner = Learner { conf: "initLimit=10".into(), ..Learner::new() };
+    let role = learner.start(1);
+    learner.port.set_nonblocking(true).unwrap();
+    let mut attempts = 0;
+    let ended = wait_until(ELECTION_TIMEOUT, || {
+        if let Ok(_connection) = learner.port.accept() {
+            attempts += 1;
+            // Half of `initLimit`.
+            std::thread::sleep(std::time::Duration::from_secs(1));
+        }
+        role.is_finished().then_some(())
+    });
+    assert!(ended.is_some() && (1..=2).contains(&attempts), "{attempts} attempts");
+}

@@ -100,7 +100,9 @@ impl<'a> LearnerFailover<'a> {
     /// Called when the attempt with this number has failed. Waits, if another one should follow.
     pub(super) fn redials(&self, attempt: usize, error: &io::Error) -> bool {
         let is_closed = matches!(error.kind(), UnexpectedEof | ConnectionReset | BrokenPipe);
-        let pause_ms = REDIAL_PAUSES_MS.get(attempt).filter(|_| is_closed);
+        // A winner whose disk hangs closes the connection too, but only after `initLimit`.
+        let has_time = self.started.elapsed() < Duration::from_millis(self.peer.init_timeout_ms());
+        let pause_ms = REDIAL_PAUSES_MS.get(attempt).filter(|_| is_closed && has_time);
         pause_ms.is_some_and(|ms| !self.give_up.wait_for(Duration::from_millis(*ms)))
     }
 
