@@ -44,7 +44,7 @@ struct UsedSession {
 }
 
 /// Bounds the memory, and the report to the leader, if an observer invents sessions.
-const HELD_WITH_UNKNOWN_MAX: usize = 10_000;
+const UNKNOWN_SESSIONS_MAX: usize = 10_000;
 /// Not a possible deadline.
 const NEVER_REPORTED: ElapsedMs = ElapsedMs(i64::MIN);
 
@@ -140,7 +140,7 @@ impl LearnerSessionTracker {
             self.touch_session(id, timeout_ms);
         } else if self.is_local_sessions_enabled()
             && !self.is_local_session(id)
-            && self.held.lock().len() < HELD_WITH_UNKNOWN_MAX
+            && self.db.session_count() + UNKNOWN_SESSIONS_MAX > self.held.lock().len()
         {
             self.attach(id, timeout_ms);
         }
@@ -321,6 +321,13 @@ mod tests {
         drop((session, moved_here));
         assert_eq!(tracker.snapshot(), []);
         assert!(tracker.held.lock().is_empty());
+    }
+
+    #[test]
+    fn known_sessions_leave_room_for_the_unknown_ones_of_an_observer() {
+        let tracker = tracker(true, &Vec::from_iter(1..=10_000));
+        (1..=10_001).for_each(|id| tracker.touch_for_observer(SessionId(id), 600_000));
+        assert_eq!(tracker.snapshot().len(), 10_001);
     }
 
     #[test]
