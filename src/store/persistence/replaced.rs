@@ -24,7 +24,7 @@
 //! the old history again, unless the leader's history differs from it before that end as well.
 //!
 //! A server that has started with an empty disk has nothing to keep. It writes the snapshot straight
-//! to its place, as Java does, which saves ten fsyncs.
+//! to its place, as Java does, which saves about ten fsyncs.
 //!
 //! A [purge](super::purge_txn_log) is kept out by the lock of the snapshots' directory. Java's
 //! `zkCleanup.sh` takes no lock, so a listed file may still be gone when its turn comes.
