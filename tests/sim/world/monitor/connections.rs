@@ -5,6 +5,7 @@ use std::net::SocketAddrV4;
 
 use zabkeeper::proto::{Code, OpCode, SessionId};
 
+use super::roles::Roles;
 use super::wire::buffer_end;
 use crate::kernel::{MILLISECOND, Nanos};
 use crate::world::members::Sid;
@@ -16,6 +17,8 @@ pub struct Connection {
     /// The one that the handshake has asked for, or has got.
     pub session: Option<SessionId>,
     pub accepted_at: Option<Nanos>,
+    /// [`Roles::link_to_leader`] at that time. The connection may outlive that role.
+    pub accepted_through: Option<Sid>,
     pub timeout: Nanos,
     /// The last packet in either direction.
     pub used_at: Nanos,
@@ -99,6 +102,7 @@ impl Connections {
         client: SocketAddrV4,
         bytes: &[u8],
         now: Nanos,
+        roles: &Roles,
     ) -> Vec<Reply> {
         let Some(connection) = self.all.get_mut(&client) else { return Vec::new() };
         let mut replies = Vec::new();
@@ -112,6 +116,7 @@ impl Connections {
                 Code::from_i32(int(&frame, 12)).unwrap()
             } else if let Some(session) = session_at(&frame, 8) {
                 connection.accepted_at = Some(now);
+                connection.accepted_through = roles.link_to_leader(connection.server);
                 connection.timeout = int(&frame, 4) as Nanos * MILLISECOND;
                 if connection.session.replace(session).is_none() {
                     self.by_session.entry(session).or_default().push(client);
@@ -143,6 +148,7 @@ impl Connection {
             opened_at: now,
             session: None,
             accepted_at: None,
+            accepted_through: None,
             timeout: 0,
             used_at: now,
             closed_by_client: None,

@@ -66,16 +66,15 @@ impl Holds {
 /// Whether its session has also come to another server that reaches the leader through the same follower.
 /// As in Java, the leader cannot tell those apart.
 fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
-    let follower_of = |sid| {
-        let (master, _) = facts.roles.latest(sid)?.master?;
-        Some(facts.roles.latest(master)?.master.map_or(sid, |_| master))
-    };
+    let links = |it: &Connection| [it.accepted_through, facts.roles.link_to_leader(it.server)];
     let mut others = facts
         .connections
         .of(connection.session.unwrap())
         .filter(|it| it.server != connection.server);
-    follower_of(connection.server)
-        .is_some_and(|own| others.any(|it| follower_of(it.server) == Some(own)))
+    facts
+        .roles
+        .link_to_leader(connection.server)
+        .is_some_and(|own| others.any(|it| links(it).contains(&Some(own))))
 }
 
 /// Java's leader needs no quorum to take a session. If it was replaced before the client's former
@@ -83,7 +82,8 @@ fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
 fn went_to_replaced_java(facts: &Facts, former: &Connection, next: &Connection) -> bool {
     let roles = facts.roles.latest(former.server).zip(facts.roles.latest(next.server));
     roles.is_some_and(|(new, old)| {
-        server::has_javas_timing(old.process)
+        let leader = old.master.map_or(Some(old), |(sid, _)| facts.roles.latest(sid));
+        leader.is_some_and(|it| server::has_javas_timing(it.process))
             && old.epoch < new.epoch
             && former.accepted_at > Some(new.began_at)
     })

@@ -104,7 +104,9 @@ impl Monitor {
     }
 
     fn on_replies(&mut self, kernel: &Kernel, client: SocketAddrV4, bytes: &[u8]) -> Verdict {
-        for reply in self.facts.connections.on_server_bytes(client, bytes, kernel.now) {
+        for reply in
+            self.facts.connections.on_server_bytes(client, bytes, kernel.now, &self.facts.roles)
+        {
             let connection = self.facts.connections.get(client).unwrap();
             if self.facts.settings.is_standalone() {
                 self.facts.roles.on_standalone_answer(kernel, connection.server);

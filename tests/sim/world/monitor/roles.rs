@@ -99,6 +99,12 @@ impl Roles {
         self.leader_of(master).map(|(leader, links)| (leader, links + 1))
     }
 
+    /// The learner whose link to the leader carries this server's requests.
+    pub fn link_to_leader(&self, sid: Sid) -> Option<Sid> {
+        let (master, _) = self.latest(sid)?.master?;
+        Some(self.latest(master)?.master.map_or(sid, |_| master))
+    }
+
     pub fn paused_until(&self, sid: Sid) -> Nanos {
         self.paused_until.get(&sid).copied().unwrap_or(0)
     }
