@@ -113,6 +113,14 @@ impl History {
         self.epochs.values_mut().filter(|it| it.0 == sid).for_each(|it| it.0 = 0);
     }
 
+    /// Whether its leader has lost its disk before it served. As in Java, the next quorum may then have
+    /// nobody who remembers that epoch.
+    fn is_forgotten(&self, epoch: Epoch) -> bool {
+        self.epochs.get(&epoch).is_some_and(|(leader, _)| *leader == 0)
+            && epoch > self.established
+            && self.checksums.keys().all(|zxid| zxid.epoch() != epoch)
+    }
+
     pub fn committed(&self) -> Zxid {
         self.committed
     }
@@ -142,7 +150,9 @@ impl History {
     /// A server acts as the leader of an epoch that a quorum has promised.
     pub fn elect(&mut self, epoch: Epoch, leader: Sid, disk: Durable) -> Verdict {
         let Durable { end, current_epoch, next_config: next, .. } = disk;
-        if let Some((known, _)) = self.epochs.get(&epoch) {
+        if self.is_forgotten(epoch) {
+            self.rare_states.push("excused: the unused epoch of a lost disk is chosen again");
+        } else if let Some((known, _)) = self.epochs.get(&epoch) {
             require!(*known == leader, "one-leader-per-epoch", "zk{known} leads epoch {epoch}");
             return Ok(());
         }
