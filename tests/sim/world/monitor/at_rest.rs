@@ -5,13 +5,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use zabkeeper::client::four_letter_word;
+use zabkeeper::proto::Zxid;
 
 use super::{Verdict, require};
 use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, duration};
 use crate::world::ensemble::Ensemble;
 use crate::world::members::{Members, Sid};
-use crate::world::progress;
+use crate::world::{log, progress};
 
 /// Parts of the lines that a server logs if its tree is not what a transaction or its leader says.
 const WRONG_TREE: [&str; 3] =
@@ -43,13 +44,31 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     super::with(|monitor, kernel| monitor.at_rest(kernel, voter));
     // A Java-like leader puts wrong digests into its transactions.
     let parts = if ensemble.settings.has_java { &WRONG_TREE[2..] } else { &WRONG_TREE[..] };
-    kernel::with(|kernel| {
-        if let Some(part) = parts.iter().find(|part| kernel.trace.text.contains(**part)) {
-            let line =
-                kernel.trace.text.lines().find(|line| line.contains(part)).unwrap().to_owned();
-            kernel.fail("same-tree", &line);
-        }
-    });
+    let Some((sid, line)) = parts.iter().find_map(|part| log::logged_since(0, part).pop()) else {
+        return;
+    };
+    if has_replayed_close_without_paths(ensemble, sid, &line) {
+        count("excused: the replay of a closeSession without paths");
+    } else {
+        fail("same-tree", &line);
+    }
+}
+
+/// With `closeSessionTxn.enabled=false` the log does not name the ephemeral nodes that a snapshot has missed.
+/// As in Java, their parents then keep an old pzxid (ZOOKEEPER-3145).
+fn has_replayed_close_without_paths(ensemble: &Ensemble, sid: Sid, mismatch: &str) -> bool {
+    let zxid_after =
+        |line: &str, text| Zxid::from_hex(line.split_once(text)?.1.split([',', '.']).next()?);
+    let lines = log::logged_since(0, "").into_iter().filter(|it| it.0 == sid).map(|it| it.1);
+    let earlier = lines.skip_while(|line| line != mismatch);
+    let snapshot = earlier
+        .filter(|line| line.contains("Reading snapshot"))
+        .find_map(|line| zxid_after(&line, "/snapshot."));
+    let replayed = snapshot.zip(zxid_after(mismatch, "on txn: 0x"));
+    ensemble.settings.options.iter().any(|it| it == "closeSessionTxn.enabled=false")
+        && replayed.is_some_and(|(from, to)| {
+            super::session_ends().values().any(|end| from < *end && *end < to)
+        })
 }
 
 /// Commits may be on their way, sessions expire, and threads end.
