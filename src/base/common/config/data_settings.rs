@@ -13,7 +13,7 @@ options! {
     pub struct DataSettings for "both" {
         /// compute tree digests, append TxnDigest to txns, write digest to snapshots
         digest_enabled: bool = true => "digest.enabled";
-        /// closeSession txn carries the list of ephemeral paths; false writes no body
+        /// closeSession lists its ephemeral paths; false risks ZOOKEEPER-3145, as in Java
         close_session_txn_enabled: bool = true => "closeSessionTxn.enabled";
         /// refuse writes beyond a hard quota with QUOTAEXCEEDED; otherwise they are only logged
         enforce_quota: bool = false => "enforceQuota";
