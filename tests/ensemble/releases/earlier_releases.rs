@@ -39,8 +39,14 @@ fn release_4124d8ca_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_d5149d83_is_replaced_and_put_back_under_load() {
     replace_and_put_back("d5149d83");
+}
+
+#[test]
+fn release_e54a9ba2_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("e54a9ba2");
 }
 
 fn replace_and_put_back(commit: &'static str) {
@@ -73,6 +79,12 @@ fn release_4124d8ca_is_replaced_and_put_back_between_reconfigurations() {
 #[ignore = "a long story: scripts/test.sh --all"]
 fn release_d5149d83_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("d5149d83");
+}
+
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn release_e54a9ba2_is_replaced_and_put_back_between_reconfigurations() {
+    replace_between_reconfigurations("e54a9ba2");
 }
 
 /// At the second upgrade the data directories have files of both releases, and the earlier one has
@@ -121,8 +133,14 @@ fn data_of_release_4124d8ca_open_whole() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_d5149d83_open_whole() {
     open_data_of("d5149d83");
+}
+
+#[test]
+fn data_of_release_e54a9ba2_open_whole() {
+    open_data_of("e54a9ba2");
 }
 
 /// Several snapshots and logs, of servers that were all killed: none can get its tree from another
@@ -149,8 +167,18 @@ fn open_data_of(commit: &'static str) {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn an_export_and_a_backup_of_release_d5149d83_open_whole() {
-    let Some(release) = Release::zabkeeper("d5149d83") else { return };
+    open_export_and_backup_of("d5149d83");
+}
+
+#[test]
+fn an_export_and_a_backup_of_release_e54a9ba2_open_whole() {
+    open_export_and_backup_of("e54a9ba2");
+}
+
+fn open_export_and_backup_of(commit: &'static str) {
+    let Some(release) = Release::zabkeeper(commit) else { return };
     let dir = TempDir::new().unwrap();
     let run = |mut command: Command, args: &[&str]| {
         command.args(args).current_dir(&dir).env("XDG_STATE_HOME", dir.path());
