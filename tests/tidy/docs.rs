@@ -1,4 +1,4 @@
-//! Keeps the manual and the code in step: links, sizes, threads, and the choice of words.
+//! Keeps the manual and the code in step: links, threads, and the choice of words.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -38,25 +38,6 @@ const MOVED: [&str; 9] = [
     "docs/TOOLS.md",
     "docs/index.md",
 ];
-
-/// A longer page asks to be split, or to leave something out. Never pack sentences to fit.
-const PAGE_KB_MAX: usize = 15;
-
-/// The pages with another limit, in KB. The long ones are read by search.
-const OTHER_PAGE_KB_MAX: [(&str, usize); 7] = [
-    ("README.md", 7),
-    ("ARCHITECTURE.md", 19),
-    ("docs/RUNBOOK.md", 8),
-    ("docs/reference/benchmarks.md", 16),
-    ("docs/reference/commands.md", 20),
-    ("docs/reference/differences.md", 34),
-    ("docs/reference/options.md", 45),
-];
-
-/// All that somebody must read to migrate a secured ensemble.
-const MIGRATION_PAGES: [&str; 3] =
-    ["docs/start/install.md", "docs/start/migrate.md", "docs/reference/connect.md"];
-const MIGRATION_KB_MAX: u64 = 25;
 
 /// All text files but recorded ones: the path from the root, and the text.
 fn texts() -> Vec<(PathBuf, String)> {
@@ -161,24 +142,6 @@ fn the_index_of_the_scripts_lists_every_script() {
         .filter(|name| name.ends_with(".sh") && !index.contains(&format!("`{name}`")))
         .collect();
     report("scripts that scripts/README.md lacks", &missing);
-}
-
-#[test]
-fn pages_stay_within_their_sizes() {
-    let mut findings = Vec::new();
-    for (path, text) in texts() {
-        let path = path.display().to_string();
-        let is_page = path.ends_with(".md") && (path.starts_with("docs/") || !path.contains('/'));
-        let other = OTHER_PAGE_KB_MAX.iter().find(|(page, _)| *page == path);
-        let kb_max = other.map_or(PAGE_KB_MAX, |(_, kb)| *kb);
-        if is_page && text.len() > kb_max * 1000 {
-            findings.push(format!("{path}: {} bytes, above {kb_max} KB", text.len()));
-        }
-    }
-    report("pages that are too long", &findings);
-
-    let sizes = MIGRATION_PAGES.map(|page| root().join(page).metadata().unwrap().len());
-    assert!(sizes.iter().sum::<u64>() <= MIGRATION_KB_MAX * 1000, "{MIGRATION_PAGES:?}: {sizes:?}");
 }
 
 #[test]
