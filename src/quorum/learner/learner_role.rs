@@ -158,7 +158,7 @@ impl ServerRole for LearnerRole {
 
     fn check_upgrade_session(&self, request: &Request) -> Result<Option<Request>, Code> {
         let enabled = self.peer.settings().local_sessions_upgrading_enabled;
-        check_upgrade_session(self.tracker.upgradeable(), enabled, request)
+        check_upgrade_session(self.tracker.upgradeable(), None, enabled, request)
     }
 
     fn prepare_stop(&self) {

@@ -157,13 +157,8 @@ impl LeaderSessionTracker {
     ///
     /// Errors: `EphemeralOnLocalSession`.
     pub fn check_upgrade_session(&self, request: &Request) -> Result<Option<Request>, Code> {
-        let upgrade = check_upgrade_session(&self.upgradeable, self.upgrading_enabled, request)?;
-        if upgrade.is_some()
-            && let Some(session) = self.upgradeable.upgrading_session(request.session_id)
-        {
-            self.global.adopt(session);
-        }
-        Ok(upgrade)
+        let global = Some(&*self.global);
+        check_upgrade_session(&self.upgradeable, global, self.upgrading_enabled, request)
     }
 
     fn local(&self) -> Option<&SessionTrackerImpl> {

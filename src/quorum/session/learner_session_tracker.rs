@@ -353,7 +353,7 @@ mod tests {
     fn a_client_that_reconnects_during_its_upgrade_is_still_reported() {
         let tracker = tracker(true, &[]);
         let id = tracker.create_session(5000).id();
-        tracker.upgradeable().upgrade_session(id).unwrap();
+        tracker.upgradeable().upgrade_session(id, None).unwrap();
         let reconnected = tracker.attach(id, 5000);
         assert!(tracker.commit_session(id, 5000));
         tracker.snapshot();
@@ -382,7 +382,7 @@ mod tests {
         assert_eq!(tracker.check_session(SessionId(7), Owner::Me), Ok(()));
         assert!(!tracker.touch_session(SessionId(9), 4000));
         assert_eq!(tracker.snapshot(), []);
-        assert!(tracker.upgradeable().upgrade_session(id).is_some());
+        assert!(tracker.upgradeable().upgrade_session(id, None).is_some());
         assert!(tracker.touch_session(id, 5000));
         let txn_type = OpCode::CreateSession.as_i32();
         let header = TxnHeader { client_id: id, cxid: 0, zxid: Zxid(1), time: 1, txn_type };

@@ -80,13 +80,32 @@ impl UpgradeableSessionTracker {
     }
 
     /// Starts the upgrade of a local session (`upgradeSession`). `None` if it is not local, or
-    /// another thread was faster.
+    /// another thread was faster. A leader passes its `global` sessions.
+    ///
+    /// The session stays local until the other tables have it, because Prep may be checking an
+    /// earlier request of the same session.
     #[must_use]
-    pub fn upgrade_session(&self, id: SessionId) -> Option<Arc<Session>> {
-        let session = self.local.as_ref()?.release(id)?;
+    pub fn upgrade_session(
+        &self,
+        id: SessionId,
+        global: Option<&SessionTrackerImpl>,
+    ) -> Option<Arc<Session>> {
+        let local = self.local.as_ref()?;
+        let session = local.session(id)?;
+        if self.upgrading.lock().insert(id, Arc::clone(&session)).is_some() {
+            return None;
+        }
         crate::client_line!(Info, "Upgrading session {id}");
-        self.upgrading.lock().insert(id, Arc::clone(&session));
-        Some(session)
+        let adopter = global.filter(|global| global.adopt(Arc::clone(&session)));
+        if local.release(id).is_some() {
+            return Some(session);
+        }
+        // The session was closed meanwhile.
+        self.upgrading.lock().remove(&id);
+        if let Some(global) = adopter {
+            global.release(id);
+        }
+        None
     }
 
     /// Called when the session's createSession is committed (`finishedUpgrading`) or the session is
@@ -105,6 +124,7 @@ impl UpgradeableSessionTracker {
 /// Errors: `EphemeralOnLocalSession` if upgrades are off.
 pub fn check_upgrade_session(
     tracker: &UpgradeableSessionTracker,
+    global: Option<&SessionTrackerImpl>,
     upgrading_enabled: bool,
     request: &Request,
 ) -> Result<Option<Request>, Code> {
@@ -118,7 +138,7 @@ pub fn check_upgrade_session(
     if !upgrading_enabled {
         return Err(Code::EphemeralOnLocalSession);
     }
-    Ok(tracker.upgrade_session(id).map(|session| upgrade_request(&session)))
+    Ok(tracker.upgrade_session(id, global).map(|session| upgrade_request(&session)))
 }
 
 /// Whether the request creates an ephemeral node. Compat: checks only create, create2 and multi.
@@ -207,9 +227,9 @@ mod tests {
         let session = tracker.local().unwrap().create_session(5000);
         let id = session.id();
         assert!(tracker.is_local_session(id));
-        let upgraded = tracker.upgrade_session(id).unwrap();
+        let upgraded = tracker.upgrade_session(id, None).unwrap();
         assert!(Arc::ptr_eq(&session, &upgraded) && !session.is_closing());
-        assert!(tracker.upgrade_session(id).is_none());
+        assert!(tracker.upgrade_session(id, None).is_none());
         assert!(!tracker.is_local_session(id) && tracker.is_upgrading_session(id));
         assert!(Arc::ptr_eq(&tracker.finished_upgrading(id).unwrap(), &session));
         assert!(!tracker.is_upgrading_session(id));
@@ -218,6 +238,7 @@ mod tests {
             let body = RequestBody::Create(create(1));
             let request = check_upgrade_session(
                 &tracker,
+                None,
                 enabled,
                 &Request::internal(id, body, ElapsedMs(0)),
             );

@@ -163,10 +163,13 @@ impl<'a> Life<'a> {
 
     /// The first reply that shows that the session has expired, and its time.
     fn first_sign_of_expiry(&self) -> Option<(Duration, &'a Operation)> {
-        let home = self.ops.first()?.server;
-        // Other servers do not know a local session, and an upgrade in flight may be lost.
+        let first = self.ops.first()?;
+        let home = first.server;
+        // Other servers do not know a local session, and an upgrade in flight may be lost with its
+        // connection.
         let is_known_to = |op: &Operation| {
             !self.has_local_sessions
+                || op.connection == first.connection
                 || self
                     .ephemerals
                     .iter()

@@ -250,6 +250,18 @@ fn a_persistent_watch_misses_changes_only_between_connections() {
 }
 
 #[test]
+fn a_local_session_does_not_expire_during_its_upgrade() {
+    breaks(Rule::NoEarlyExpiry, |s, bad| {
+        s.has_local_sessions = true;
+        s.connect(Code::Ok);
+        s.add(1, Request::Sync, if bad { Code::SessionExpired } else { Code::Ok }, 2, &[]);
+        let create = Request::Create { path: EPHEMERAL.into(), mode: CreateMode::Ephemeral };
+        s.add(1, create, Code::Ok, 5, &[]);
+        s.last().answer = None;
+    });
+}
+
+#[test]
 fn an_ephemeral_lives_as_long_as_its_session() {
     breaks(Rule::EphemeralStays, |s, bad| {
         (s.is_disturbed, s.has_local_sessions) = (true, !bad);
