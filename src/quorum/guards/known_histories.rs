@@ -28,7 +28,8 @@ pub struct VoterHistory {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum LastNews {
-    /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history.
+    /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history; the
+    /// time is then that of the first such vote in a row.
     Voted(Option<Candidate>, ElapsedMs),
     /// It has stopped, or it can never lead.
     CannotWin,
@@ -71,9 +72,14 @@ impl KnownHistories {
         let cannot_win = is_looking
             && !has_candidate
             && (!config.is_voter(sender) || config.weight(sender) == 0);
+        // A voter whose disk hangs cannot end its role, and would renew the wait with each answer.
+        let since_ms = match self.news.get(&sender) {
+            Some(LastNews::Voted(None, first_ms)) if bound.is_none() => *first_ms,
+            _ => now_ms,
+        };
         self.note(
             sender,
-            if cannot_win { LastNews::CannotWin } else { LastNews::Voted(bound, now_ms) },
+            if cannot_win { LastNews::CannotWin } else { LastNews::Voted(bound, since_ms) },
         );
         if !has_candidate {
             return;
@@ -93,7 +99,7 @@ impl KnownHistories {
         self.note(sid, if was_heard { LastNews::CannotWin } else { LastNews::NotListening });
     }
 
-    /// The other voters that may have data. Of one that has stopped, or has been silent since
+    /// The other voters that may have data. Of one that has stopped, or has shown no history since
     /// `silent_since_ms`, only what was shown counts.
     pub fn of_other_voters(
         &self,
@@ -101,8 +107,9 @@ impl KnownHistories {
         silent_since_ms: ElapsedMs,
     ) -> Vec<VoterHistory> {
         let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
-        // A new ensemble does not wait for members that have yet to start.
-        let is_new = self.shown.values().all(|end| *end <= Zxid(0));
+        // A new ensemble does not wait for members that have yet to start. Transactions of the epoch 0
+        // are those of a standalone server that grows into an ensemble.
+        let is_new = self.shown.values().all(|end| end.epoch() <= Epoch(0));
         let history = |sid| {
             let news = self.news.get(&sid).filter(|it| is_new || **it != LastNews::NotListening);
             let possible = match news.copied().or(unheard) {
@@ -145,7 +152,7 @@ impl fmt::Display for VoterHistory {
             write!(
                 f,
                 "server {sid} may have more than the candidate. The wait ends when that server votes, \
-                 or gives no answer within syncLimit"
+                 or after syncLimit"
             )
         }
     }
@@ -190,7 +197,9 @@ mod tests {
 
     #[test]
     fn only_a_new_ensemble_does_not_wait_for_a_voter_that_may_be_starting() {
-        for (zxid, expected) in [(0, vec![]), (4, vec![(2, 4), (3, ANY)])] {
+        for (zxid, expected) in
+            [(0, vec![]), (4, vec![(2, 4)]), (1 << 32, vec![(2, 1 << 32), (3, ANY)])]
+        {
             let mut known = after(&[(2, Looking, (2, zxid))]);
             known.refused(ServerId(3), false);
             assert_eq!(ends(&known, 9), expected);
@@ -207,6 +216,15 @@ mod tests {
         }
         assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 4))]), 19), [(2, 4)]);
         assert_eq!(ends(&after(&[(2, Looking, (1, 4)), (2, Following, (1, 5))]), 19), [(2, ANY)]);
+    }
+
+    #[test]
+    fn answers_without_a_history_do_not_renew_the_wait() {
+        let mut known = after(&[(2, Following, (1, 4))]);
+        let vote = Vote { state: Following, ..Vote::looking(ServerId(1), Zxid(4), 1, Epoch(0)) };
+        known.hear(&membership(), ServerId(2), &vote, ElapsedMs(30));
+        assert_eq!(ends(&known, 19), [(2, ANY)]);
+        assert_eq!(ends(&known, 20), []);
     }
 
     #[test]

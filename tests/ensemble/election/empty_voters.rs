@@ -377,3 +377,40 @@ fn a_new_ensemble_starts_with_two_voters_that_cannot_lead() {
     (1..=3).for_each(|id| cluster.spawn(id));
     cluster.await_serving(&[1, 2, 3, 4, 5]);
 }
+
+/// Voter 1 cannot end its role, so it keeps answering as a follower.
+#[test]
+fn a_voter_whose_disk_hangs_is_not_awaited_for_ever() {
+    for voters in [[Z, Z, Z], [Z, J, Z], [Z, Z, J]] {
+        let setup = ClusterSetup::new(&voters);
+        if !setup.is_possible() || !Tracer::is_possible() {
+            continue;
+        }
+        let mut cluster = Cluster::prepare(&setup);
+        start_with_leader_3(&mut cluster);
+        let pid = cluster.node(1).pid().unwrap();
+        let disk = Tracer::inject(pid, "fsync,fdatasync:delay_enter=600000000");
+        create(&mut cluster.node(3).session(), NODE, b"");
+        cluster.node(1).await_log("shutdown Follower");
+        cluster.node_mut(2).kill();
+        fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+        cluster.await_that("3 looks", || cluster.node(3).mode().is_none().then_some(()));
+        cluster.start_node(2);
+        assert!(read(&mut cluster.node(2).session(), NODE).is_some());
+        drop(disk);
+        assert_nothing_is_lost(&mut cluster);
+    }
+}
+
+#[test]
+fn a_standalone_server_grows_without_waiting_for_the_third_voter() {
+    let mut standalone = Cluster::start(&ClusterSetup::new(&[Z]));
+    create(&mut standalone.node(1).session(), NODE, b"");
+    standalone.stop_all();
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]).conf("syncLimit=1200"));
+    fs::rename(standalone.node(1).version_dir(), cluster.node(1).version_dir()).unwrap();
+    cluster.spawn(1);
+    cluster.start_node(2);
+    cluster.spawn(3);
+    assert_nothing_is_lost(&mut cluster);
+}
