@@ -131,7 +131,7 @@ impl Leader {
             if !link.is_healthy(now_ms, self.peer.tick_time_ms().into()) {
                 link.note(Change::Unhealthy);
             }
-            if link.lags_too_much() {
+            if link.lags_too_much(self.source.db.snapshot_bytes()) {
                 client_line!(
                     Warn,
                     "Closing the connection to server {}, which reads too slowly: more than {} MiB wait \

@@ -4,7 +4,7 @@
 //! Deliberate difference: the log never has a hole. Java throws an exception if a transaction is
 //! missing within an epoch, and does not check the first one of an epoch. Here a transaction that
 //! does not follow its predecessor replaces the whole log, so no DIFF can have a hole
-//! (ZOOKEEPER-4925).
+//! (ZOOKEEPER-4925). It also has a limit in bytes; older transactions come from the log on disk.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,11 +14,17 @@ use crate::proto::{TxnLogEntry, Zxid};
 /// Java's `commitLogCount`, which is also the minimum.
 pub const DEFAULT_COMMIT_LOG_COUNT: usize = 500;
 
+/// The limit of the encodings. An entry has its decoded parts too, so it takes twice as much. The
+/// newest transaction stays whatever its length.
+const BYTES_MAX: usize = 16 << 20;
+
 /// Contiguous committed transactions, oldest first.
 #[derive(Debug, Default)]
 pub struct CommittedLog {
     /// Invariant: each has the zxid after its predecessor's, or is the first of a later epoch.
     entries: VecDeque<Arc<TxnLogEntry>>,
+    /// The length of their encodings.
+    bytes: usize,
     capacity: usize,
 }
 
@@ -28,7 +34,7 @@ impl CommittedLog {
     #[must_use]
     pub fn new(capacity: usize) -> CommittedLog {
         let capacity = if capacity == 0 { 0 } else { capacity.max(DEFAULT_COMMIT_LOG_COUNT) };
-        CommittedLog { entries: VecDeque::new(), capacity }
+        CommittedLog { entries: VecDeque::new(), bytes: 0, capacity }
     }
 
     /// Adds a transaction that was committed and applied (`addCommittedProposal`). Ignores it if it
@@ -47,13 +53,16 @@ impl CommittedLog {
                     "Committed proposal cached out of order: {} is not the next proposal of {last}",
                     entry.zxid()
                 );
-                self.entries.clear();
+                self.clear();
             }
         }
-        self.entries.push_back(entry);
-        if self.entries.len() > self.capacity {
-            self.entries.pop_front();
+        self.bytes += entry.bytes().len();
+        while (self.entries.len() >= self.capacity || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.entries.pop_front()
+        {
+            self.bytes -= oldest.bytes().len();
         }
+        self.entries.push_back(entry);
     }
 
     /// The latest zxid (`getmaxCommittedLog`); 0 if the log is empty.
@@ -71,6 +80,7 @@ impl CommittedLog {
     /// Removes everything, because the database was replaced.
     pub fn clear(&mut self) {
         self.entries.clear();
+        self.bytes = 0;
     }
 }
 
@@ -82,6 +92,8 @@ const REUSED_BYTES_MAX: usize = 4 << 10;
 #[derive(Debug)]
 pub struct ReplayedLog {
     payloads: VecDeque<Vec<u8>>,
+    /// Their length.
+    bytes: usize,
     capacity: usize,
     /// The last transaction so far, here or in the committed log.
     last: Option<Zxid>,
@@ -94,7 +106,13 @@ impl ReplayedLog {
     #[must_use]
     pub fn for_log(log: &CommittedLog) -> ReplayedLog {
         let last = log.entries.back().map(|entry| entry.zxid());
-        ReplayedLog { payloads: VecDeque::new(), capacity: log.capacity, last, is_cut: false }
+        ReplayedLog {
+            payloads: VecDeque::new(),
+            bytes: 0,
+            capacity: log.capacity,
+            last,
+            is_cut: false,
+        }
     }
 
     /// Adds the next transaction. Ignores it if it is not later than the last one, as
@@ -106,9 +124,13 @@ impl ReplayedLog {
         }
         self.last = Some(zxid);
         let mut place = Vec::new();
-        if self.payloads.len() >= self.capacity {
+        self.bytes += payload.len();
+        while (self.payloads.len() >= self.capacity || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.payloads.pop_front()
+        {
             self.is_cut = true;
-            place = self.payloads.pop_front().unwrap_or_default();
+            self.bytes -= oldest.len();
+            place = oldest;
         }
         if place.capacity() > REUSED_BYTES_MAX.max(2 * payload.len()) {
             place = Vec::new();

@@ -46,12 +46,16 @@ type Counts = HashMap<String, u64>;
 #[derive(Debug, Default)]
 struct PathStatsQueue {
     current: Counts,
+    /// The length of its paths.
+    current_bytes: usize,
     /// Oldest first.
     slots: VecDeque<Arc<Counts>>,
 }
 
 /// The number of different paths per slot. Further ones are not counted.
 const PATHS_MAX: usize = 100_000;
+/// The same for their length.
+const PATH_BYTES_MAX: usize = 4 << 20;
 
 /// The depth of paths in log reports.
 const REPORT_DEPTH: usize = 4;
@@ -154,11 +158,13 @@ impl RequestPathMetricsCollector {
             return;
         };
         let path = trim_path_depth(path, count(self.settings.max_depth));
-        let current = &mut queue.lock().current;
-        if let Some(count) = current.get_mut(&path) {
+        let mut queue = queue.lock();
+        let bytes = queue.current_bytes + path.len();
+        if let Some(count) = queue.current.get_mut(&path) {
             *count += 1;
-        } else if current.len() < PATHS_MAX {
-            current.insert(path, 1);
+        } else if queue.current.len() < PATHS_MAX && bytes <= PATH_BYTES_MAX {
+            queue.current_bytes = bytes;
+            queue.current.insert(path, 1);
         }
     }
 
@@ -172,6 +178,7 @@ impl RequestPathMetricsCollector {
         for (_, queue) in &self.queues {
             let mut queue = queue.lock();
             let slot = std::mem::take(&mut queue.current);
+            queue.current_bytes = 0;
             queue.slots.push_back(Arc::new(slot));
             while queue.slots.len() > count(self.settings.slot_capacity) {
                 queue.slots.pop_front();
