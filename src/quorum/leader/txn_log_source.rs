@@ -144,6 +144,7 @@ mod tests {
         let mut files = FileTxnSnapLog::new(Arc::clone(&disk), dir, dir, options).unwrap();
         logged.iter().for_each(|zxid| files.append(&entry(*zxid)).unwrap());
         files.commit().unwrap();
+        disk.create(&dir.join("version-2/snapshot.0")).unwrap();
         disk.create(&dir.join(format!("version-2/snapshot.{snapshot:x}"))).unwrap();
         let [limited, unlimited] = [DEFAULT_SNAPSHOT_SIZE_FACTOR, 0.0].map(|factor| {
             let source = TxnLogSource::new(&files, factor);

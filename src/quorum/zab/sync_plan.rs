@@ -24,8 +24,8 @@
 //! - `forceSnapshotSync` does not make a learner give up transactions that the leader's tree lacks.
 //! - A hole in the history to send means SNAP (ZOOKEEPER-4925, ZOOKEEPER-2418). So does a hole in
 //!   the log that zxids do not show, because a new epoch begins after it, if a snapshot of that
-//!   time shows it. Servers that took over a leader's snapshot have such a hole; Java keeps older
-//!   logs beside it.
+//!   time shows it, or may have been removed. Servers that took over a leader's snapshot have such a
+//!   hole, because the older logs stay.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -318,11 +318,15 @@ impl TxnLogSync {
         Ok(step)
     }
 
-    /// Whether the learner lacks transactions that once stood between two records, and are now only
+    /// Whether the learner may lack transactions that once stood between two records, and are now only
     /// in a snapshot.
     fn lacks(&self, previous: Zxid, zxid: Zxid) -> bool {
         let known = previous.max(self.peer);
-        self.snapshots.iter().any(|snapshot| known < *snapshot && *snapshot < zxid)
+        let is_between = |snapshot: &Zxid| known < *snapshot && *snapshot < zxid;
+        // A cleanup removes the oldest snapshots first, and may keep logs for longer.
+        let may_be_removed =
+            zxid != known.next() && self.snapshots.iter().all(|snapshot| *snapshot > known);
+        may_be_removed || self.snapshots.iter().any(is_between)
     }
 
     /// Whether the records so far end before a transaction up to `max` that a snapshot has.

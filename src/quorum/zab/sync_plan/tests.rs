@@ -207,7 +207,7 @@ fn settings_can_force_a_snapshot() {
 
 #[track_caller]
 fn check_log(peer: &str, records: &str, expected: &str) {
-    check_log_with(&[], peer, records, expected);
+    check_log_with(&["0:0"], peer, records, expected);
 }
 
 #[track_caller]
@@ -245,6 +245,12 @@ fn the_transaction_log_is_sent_only_if_it_continues_the_learners_history() {
     check_log("6:0", "5:1 6:2", "Gap | 6:0");
     check_log("0:0", "1:1", "TooOld | 0:0");
     check_log("5:2", "5:1", "| 5:2");
+}
+
+#[test]
+fn the_log_is_not_sent_across_an_epoch_whose_snapshots_were_removed() {
+    check_log_with(&["6:2"], "5:2", "5:2 5:3 6:1", "DIFF 9:9 5:3 Gap | 5:3");
+    check_log_with(&["5:3", "6:2"], "5:2", "5:2 5:3 6:1", "DIFF 9:9 5:3 6:1 | 6:1");
 }
 
 #[test]
