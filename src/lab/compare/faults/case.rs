@@ -41,6 +41,14 @@ pub enum Kind {
     NoDns,
     /// Its proxy accepts while it does not listen, and closes after 3 s
     Proxy,
+    /// `rm version-2/log.*`, at once and then every second
+    RemovedLogs,
+    /// `rm version-2/snapshot.*`, at once and then every second
+    RemovedSnapshots,
+    /// A job keeps the newest three logs and snapshots, at once and then every second
+    Cleanup,
+    /// As empty-disk, but only dataLogDir is lost
+    EmptyLogDisk,
 }
 
 /// Whom it hits.
@@ -95,7 +103,20 @@ pub struct Case {
 impl Kind {
     /// Whether the server's process ends.
     pub fn ends_process(self) -> bool {
-        matches!(self, Kind::Kill | Kind::Term | Kind::EmptyDisk | Kind::StaleDns)
+        matches!(self, Kind::Kill | Kind::Term | Kind::StaleDns) || self.loses_disk()
+    }
+
+    /// Whether the server starts again without transactions that it has acknowledged.
+    pub fn loses_disk(self) -> bool {
+        matches!(self, Kind::EmptyDisk | Kind::EmptyLogDisk)
+    }
+
+    /// Whether its outcome depends on the server's last or next snapshot.
+    pub fn needs_snapshots(self) -> bool {
+        matches!(
+            self,
+            Kind::RemovedLogs | Kind::RemovedSnapshots | Kind::Cleanup | Kind::EmptyLogDisk
+        )
     }
 
     /// Whether packets are lost.

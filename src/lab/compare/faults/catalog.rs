@@ -10,6 +10,7 @@ use crate::common::split_mix::SplitMix64;
 /// Each value of each dimension occurs. The long cases come first, so that none runs alone at the end.
 pub const DEFAULT: &[&str] = &[
     "empty-disk:follower:3s+cut-quorum-port:leader:8s,before=down",
+    "empty-log-disk:follower:3s+cut-quorum-port:leader:8s,before=down",
     "stuck-disk:leader:30s,before=down",
     // The manual names these two as worse than with Java.
     "pause:leader:3s+cut:follower:30s,voters=5",
@@ -18,6 +19,10 @@ pub const DEFAULT: &[&str] = &[
     "cut:all:0.9s,rounds=2",
     "pause:leader:1.3s,rounds=2",
     "stale-dns:follower:30s+term:leader:forever@8s",
+    // Java's next snapshot comes before the restart, so it loses nothing.
+    "removed-logs:all:0s+kill:all:0s@8s",
+    "removed-snapshots:all:0s+kill:all:0s@8s",
+    "cleanup:all:forever+kill:follower:8s+kill:leader:3s@12s",
     "kill:follower:forever,before=lagging",
     "kill:leader:forever,fsync=1200ms",
     "kill:leader:forever,fsync=300ms,mixed=followers",
@@ -92,7 +97,8 @@ fn draw_one(random: &mut SplitMix64) -> Case {
 fn is_hopeless(case: &Case) -> bool {
     let mut of_all = case.faults.iter().filter(|fault| fault.target == Target::All);
     of_all.any(|fault| match fault.kind {
-        Kind::EmptyDisk => true,
+        Kind::EmptyDisk | Kind::EmptyLogDisk => true,
+        Kind::RemovedLogs | Kind::RemovedSnapshots | Kind::Cleanup => false,
         Kind::NoDns | Kind::Proxy | Kind::StuckDisk => false,
         _ => fault.length.is_none(),
     })

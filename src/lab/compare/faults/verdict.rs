@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::case::{Case, Kind, PERIOD, Target};
+use super::case::{Case, PERIOD, Target};
 use super::run::{COMPARED, Measure, Run, SESSION_TIMEOUT_MS};
 use super::settings::Settings;
 
@@ -80,7 +80,7 @@ pub fn violations(case: &Case, java: &[Run], runs: &[Run]) -> Vec<Finding> {
 
 /// Whether it empties the disks of all members.
 pub fn destroys_all_data(case: &Case) -> bool {
-    case.faults.iter().any(|it| (it.kind, it.target) == (Kind::EmptyDisk, Target::All))
+    case.faults.iter().any(|it| it.kind.loses_disk() && it.target == Target::All)
 }
 
 /// Compares each measure. Empty if one side has no run. It leaves [`violations`] as the same.
@@ -181,6 +181,7 @@ fn purpose(
     let is_cut_off = at_leader.iter().any(|fault| fault.kind.loses_packets());
     let has_cut_follower =
         case.faults.iter().any(|it| it.target == Target::Follower && it.kind.loses_packets());
+    let has_empty_voter = case.faults.iter().any(|it| it.kind.loses_disk());
     let timeout_ms = u64::from(SESSION_TIMEOUT_MS.unsigned_abs());
     let sync_limit_ms = settings.sync_limit.as_millis() as u64;
     let closing =
@@ -216,13 +217,11 @@ fn purpose(
         | Measure::ReadGapMs
         | Measure::ReaderWaitMs
         | Measure::LockReleaseMs
-            if case.has(Kind::EmptyDisk) && is_within(measure, sync_limit_ms) =>
+            if has_empty_voter && is_within(measure, sync_limit_ms) =>
         {
             Some(EMPTY_VOTER)
         }
-        Measure::Away
-            if case.has(Kind::EmptyDisk) && is_within(Measure::WriteGapMs, sync_limit_ms) =>
-        {
+        Measure::Away if has_empty_voter && is_within(Measure::WriteGapMs, sync_limit_ms) => {
             Some(EMPTY_VOTER)
         }
         _ => None,

@@ -5,11 +5,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process_group};
 
+use super::removals::remove_files;
 use crate::client::four_letter_word;
 use crate::cluster::log_tail;
 use crate::compare::faults::case::{Case, Kind};
@@ -23,6 +24,9 @@ const QUORUM_PORT: u16 = 2888;
 const ELECTION_PORT: u16 = 3888;
 const PROXY_CLOSE_DELAY: Duration = Duration::from_secs(3);
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
+const REMOVAL_INTERVAL: Duration = Duration::from_secs(1);
+/// With this `snapCount`, the clients cause a snapshot about every two seconds.
+const FREQUENT_SNAP_COUNT: u32 = 60;
 
 pub(super) struct Members {
     pub all: Vec<Member>,
@@ -44,6 +48,10 @@ pub(super) struct Member {
     implementation: Implementation,
     dir: PathBuf,
     log_dir: PathBuf,
+    /// `dataLogDir`.
+    txn_log_dir: PathBuf,
+    /// When its faults remove files again.
+    next_removal: Instant,
     process: Option<Child>,
     /// Whether the process was told to end.
     is_ending: bool,
@@ -66,6 +74,12 @@ impl Members {
         // Java 8 reads no hosts file. With addresses it can run all other cases.
         let has_names = has_proxies || case.has(Kind::StaleDns) || case.has(Kind::NoDns);
         let mut conf = format!("{}dataDir=./data\nclientPort={CLIENT_PORT}\n", settings.text());
+        let txn_log_dir = if case.has(Kind::EmptyLogDisk) { "txnlog" } else { "data" };
+        conf += &format!("dataLogDir=./{txn_log_dir}\n");
+        let needs_snapshots = case.faults.iter().any(|fault| fault.kind.needs_snapshots());
+        if needs_snapshots && !settings.taken.contains_key("snapCount") {
+            conf += &format!("snapCount={FREQUENT_SNAP_COUNT}\n");
+        }
         for host in &hosts {
             let name = if has_names { host_name(host) } else { host.member_address().to_string() };
             conf += &format!("server.{}={name}:{QUORUM_PORT}:{ELECTION_PORT}\n", host.id);
@@ -81,6 +95,8 @@ impl Members {
                 implementation: if host.id == case.voters { &leader } else { &follower }.clone(),
                 dir: dir.join(&id),
                 log_dir: logs.unwrap_or(dir).join(&id),
+                txn_log_dir: dir.join(&id).join(txn_log_dir),
+                next_removal: Instant::now(),
                 process: None,
                 is_ending: false,
                 published: host.member_address(),
@@ -89,7 +105,7 @@ impl Members {
             };
             member.create_data()?;
             // With `db.autocreate=false` only this file lets a new member vote.
-            fs::write(member.dir.join("data/initialize"), "")?;
+            fs::write(member.txn_log_dir.join("initialize"), "")?;
             fs::write(member.dir.join("zoo.cfg"), &conf)?;
             fs::create_dir_all(&member.log_dir).context("--logs")?;
             if has_proxies {
@@ -122,9 +138,12 @@ impl Members {
                     member.signal(Signal::TERM)?;
                 }
                 Kind::EmptyDisk => {
-                    member.kill()?;
-                    fs::remove_dir_all(member.dir.join("data"))?;
-                    member.create_data()?;
+                    member.empty(&member.dir.join("data"))?;
+                    member.empty(&member.txn_log_dir.clone())?;
+                }
+                Kind::EmptyLogDisk => member.empty(&member.txn_log_dir.clone())?,
+                Kind::RemovedLogs | Kind::RemovedSnapshots | Kind::Cleanup => {
+                    member.remove_files()?
                 }
                 Kind::StaleDns => {
                     member.kill()?;
@@ -147,7 +166,7 @@ impl Members {
                 member.faults.remove(place);
             }
             // An empty member and one with old data are a quorum that lacks the latest writes.
-            member.is_down &= kind != Kind::EmptyDisk;
+            member.is_down &= !kind.loses_disk();
         }
         self.apply()
     }
@@ -180,6 +199,9 @@ impl Members {
         for member in &mut self.all {
             if member.process.as_mut().map(Child::try_wait).transpose()?.flatten().is_some() {
                 (member.process, member.has_crashed) = (None, !member.is_ending);
+            }
+            if Instant::now() >= member.next_removal {
+                member.remove_files()?;
             }
             if member.process.is_none() && member.should_run() {
                 member.start()?;
@@ -253,7 +275,8 @@ impl Member {
     }
 
     pub(super) fn should_run(&self) -> bool {
-        let is_stopped = self.has(Kind::Kill) || self.has(Kind::Term) || self.has(Kind::EmptyDisk);
+        let lacks_disk = self.faults.iter().any(|kind| kind.loses_disk());
+        let is_stopped = self.has(Kind::Kill) || self.has(Kind::Term) || lacks_disk;
         !(is_stopped || self.is_down || self.has_crashed)
     }
 
@@ -279,7 +302,21 @@ impl Member {
         self.faults.contains(&kind)
     }
 
+    fn empty(&mut self, dir: &Path) -> anyhow::Result<()> {
+        self.kill()?;
+        fs::remove_dir_all(dir)?;
+        Ok(self.create_data()?)
+    }
+
+    fn remove_files(&mut self) -> std::io::Result<()> {
+        self.next_removal = Instant::now() + REMOVAL_INTERVAL;
+        let log_dir = self.txn_log_dir.join("version-2");
+        let snap_dir = self.dir.join("data/version-2");
+        self.faults.iter().try_for_each(|kind| remove_files(*kind, &log_dir, &snap_dir))
+    }
+
     fn create_data(&self) -> std::io::Result<()> {
+        fs::create_dir_all(self.txn_log_dir.join("version-2"))?;
         fs::create_dir_all(self.dir.join("data/version-2"))?;
         fs::write(self.dir.join("data/myid"), format!("{}\n", self.host.id))
     }

@@ -20,6 +20,7 @@ mod clients;
 mod history;
 mod measures;
 mod members;
+mod removals;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
