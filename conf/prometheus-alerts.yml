@@ -78,6 +78,12 @@ groups:
         annotations:
           summary: "The tree of {{ $labels.instance }} differs from the leader's"
           runbook_url: docs/RUNBOOK.md#digest-mismatch
+      - alert: ZooKeeperFilesRemoved
+        expr: increase(removed_files_count[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Somebody has removed data files of {{ $labels.instance }}"
+          runbook_url: docs/RUNBOOK.md#files-removed
       - alert: ZooKeeperManyOpenFiles
         expr: open_file_descriptor_count / max_file_descriptor_count >= 0.8
         for: 5m

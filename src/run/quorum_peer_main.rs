@@ -35,8 +35,8 @@ use crate::quorum::links::link_security::LinkSecurity;
 use crate::quorum::membership::{CurrentMembership, verifier_options};
 use crate::quorum::peer::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::peer::quorum_peer_thread::{self, Roles};
-use crate::quorum::storage::epoch_files::EpochFiles;
 use crate::quorum::storage::guards::start_members::{MemberFiles, StartMembers, StartMembersError};
+use crate::quorum::storage::lost_logs::load_epochs;
 use crate::quorum::storage::quorum_database::{QuorumDatabase, is_lost_tail_fatal};
 use crate::quorum::verifier::QuorumVerifier;
 use crate::server::cnxn::drain::drain;
@@ -251,7 +251,7 @@ fn start(
         .map_err(|error| persistence_failure(error, config))?;
     admin.process.current_server.remember_root_acl(&database.db);
     let last_logged_zxid = database.last_logged_zxid();
-    let epochs = EpochFiles::load(database.snap_log.snap_dir(), last_logged_zxid)
+    let epochs = load_epochs(&database.snap_log, last_logged_zxid)
         .map_err(|error| unexpected(with_doctor(error, config)))?;
     let active = match config.reconfig_enabled {
         true => find_members(&settings, &membership, &database)?,

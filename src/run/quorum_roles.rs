@@ -41,8 +41,12 @@ impl QuorumRoles {
 }
 
 impl Roles for QuorumRoles {
-    fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
-        self.election.look_for_leader(start)
+    fn look_for_leader(
+        &self,
+        start: ElectionStart,
+        every_second: &mut dyn FnMut(),
+    ) -> Option<Vote> {
+        self.election.look_for_leader(start, every_second)
     }
 
     fn skip_election(&self) {

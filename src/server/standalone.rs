@@ -54,6 +54,11 @@ pub fn start(
     let (config, metrics) = (slot.config(), slot.metrics_arc());
     let Restored { tree, sessions, has_whole_snapshot, has_removed_ephemerals } =
         restore::restore(&mut snap_log, &config.data, &metrics)?;
+    if !snap_log.is_new() && snap_log.lacks_logs()? {
+        log::warn!("{}", restore::describe_missing_logs(&snap_log));
+    } else {
+        snap_log.mark_logs_complete()?;
+    }
     let tracker = Arc::new(SessionTrackerImpl::new(
         SessionTrackerSettings {
             tick_time_ms: config.sessions.tick_time_ms,
@@ -120,6 +125,7 @@ impl Chain for StandaloneChain {
 
     /// Everything in the log is committed here, so let the current snapshot finish.
     fn end(&self) {
+        self.server.db().shutdown().stop();
         self.first.shutdown();
         self.server.snapshots().wait();
     }

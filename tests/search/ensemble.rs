@@ -9,7 +9,7 @@ use std::hash::Hash;
 
 use zabkeeper::proto::{Epoch, Zxid};
 
-use crate::voter::{Disk, Guards, Message, Outbox, Stage, Voter, plain, sid};
+use crate::voter::{Disk, Message, Mode, Outbox, Stage, Voter, plain, sid};
 
 /// The last acknowledged write. The lagging voter lacks it.
 const ACKNOWLEDGED: Zxid = Zxid(0x1_0000_0002);
@@ -105,7 +105,7 @@ impl Ensemble {
         Ensemble { voters: Numbered::new(), messages: Numbered::new(), cache: Vec::new() }
     }
 
-    pub fn start(&mut self, start: Start, guards: Guards) -> State {
+    pub fn start(&mut self, start: Start, mode: Mode) -> State {
         let disk = |is_lagging: bool| Disk {
             accepted_epoch: Epoch(1),
             current_epoch: Epoch(1),
@@ -114,10 +114,10 @@ impl Ensemble {
         let mut state = State { has_data: !matches!(start, Start::New), ..State::default() };
         for at in 0..3 {
             let mut voter = match start {
-                Start::New => Voter::stopped(at, Disk::default(), guards),
-                Start::Cold { lagging } => Voter::stopped(at, disk(at == lagging), guards),
+                Start::New => Voter::stopped(at, Disk::default(), mode),
+                Start::Cold { lagging } => Voter::stopped(at, disk(at == lagging), mode),
                 Start::Serving { leader, lagging } => {
-                    Voter::serving(at, disk(at == lagging), leader, guards)
+                    Voter::serving(at, disk(at == lagging), leader, mode)
                 }
             };
             let mut out = Outbox::default();
@@ -305,11 +305,11 @@ impl Ensemble {
                 voter = Voter::stopped(
                     at,
                     if event == Event::Restarts { voter.disk } else { Disk::default() },
-                    voter.guards,
+                    voter.mode,
                 );
                 voter.look(None, &mut out);
             }
-            Event::Stops => voter = Voter::stopped(at, voter.disk, voter.guards),
+            Event::Stops => voter = Voter::stopped(at, voter.disk, voter.mode),
         }
         Some((self.add(voter), changed_leader, out.map(|it| it.map(|it| self.add_message(it)))))
     }

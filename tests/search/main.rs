@@ -10,7 +10,16 @@ mod search;
 mod voter;
 
 use ensemble::Start;
-use voter::Guards;
+use voter::{Guards, Mode};
+
+/// Searches with the default failover, and with `failover=java`.
+fn run(starts: &[Start], guards: Guards, faults_max: u8) {
+    for has_quick_failover in [true, false] {
+        let mode = Mode { guards, has_quick_failover };
+        println!("{mode:?}");
+        search::run(starts, mode, faults_max);
+    }
+}
 
 fn cold_starts() -> Vec<Start> {
     (0..3).map(|lagging| Start::Cold { lagging }).collect()
@@ -23,33 +32,33 @@ fn serving_starts() -> Vec<Start> {
 
 #[test]
 fn a_new_ensemble_in_any_order() {
-    search::run(&[Start::New], Guards::All, 0);
+    run(&[Start::New], Guards::All, 0);
 }
 
 #[test]
 fn a_cold_start_with_one_fault() {
-    search::run(&cold_starts(), Guards::OnlyEmpty, 1);
+    run(&cold_starts(), Guards::OnlyEmpty, 1);
 }
 
 #[test]
 fn a_serving_ensemble_with_two_faults() {
-    search::run(&serving_starts(), Guards::All, 2);
+    run(&serving_starts(), Guards::All, 2);
 }
 
 #[test]
 fn the_usual_leader_with_three_faults() {
-    search::run(&serving_starts()[..2], Guards::OnlyEmpty, 3);
+    run(&serving_starts()[..2], Guards::OnlyEmpty, 3);
 }
 
 #[test]
 fn an_empty_voter_of_javas_with_two_faults() {
-    search::run(&serving_starts()[..2], Guards::OnlyWithData, 2);
+    run(&serving_starts()[..2], Guards::OnlyWithData, 2);
 }
 
 #[test]
 #[ignore = "needs optimisation: cargo test --profile sim --test search -- --ignored"]
 fn one_more_fault_in_each_search() {
-    search::run(&[Start::New], Guards::All, 1);
-    search::run(&cold_starts(), Guards::OnlyEmpty, 2);
-    search::run(&serving_starts(), Guards::OnlyEmpty, 3);
+    run(&[Start::New], Guards::All, 1);
+    run(&cold_starts(), Guards::OnlyEmpty, 2);
+    run(&serving_starts(), Guards::OnlyEmpty, 3);
 }

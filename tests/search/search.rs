@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use crate::ensemble::{Ensemble, Event, Start, State, Step};
-use crate::voter::{Guards, Stage, Voter};
+use crate::voter::{Mode, Stage, Voter};
 
 /// After the faults an epoch must begin within so many steps.
 const RECOVERY_STEPS_MAX: usize = 400;
@@ -13,15 +13,15 @@ const TIMEOUTS_OF_ROLE: usize = 3;
 /// How a state was first reached.
 #[derive(Clone, Copy)]
 enum Origin {
-    Start(Start, Guards),
+    Start(Start, Mode),
     After(usize, Step),
 }
 
 /// Visits all states with up to so many faults, and panics at the first that breaks a rule.
-pub fn run(starts: &[Start], guards: Guards, faults_max: u8) {
+pub fn run(starts: &[Start], mode: Mode, faults_max: u8) {
     let mut ensemble = Ensemble::new();
-    let mut origins = Vec::from_iter(starts.iter().map(|start| Origin::Start(*start, guards)));
-    let mut queue = VecDeque::from_iter(starts.iter().map(|start| ensemble.start(*start, guards)));
+    let mut origins = Vec::from_iter(starts.iter().map(|start| Origin::Start(*start, mode)));
+    let mut queue = VecDeque::from_iter(starts.iter().map(|start| ensemble.start(*start, mode)));
     let mut fewest_faults = HashMap::new();
     let (mut number, mut epochs, mut recoveries) = (0, 0, 0);
     while let Some(state) = queue.pop_front() {
@@ -99,9 +99,9 @@ fn timer(voter: &Voter, age: usize) -> Option<Event> {
 
 fn fail(origins: &[Origin], mut number: usize, further: &[Step], rule: &str) -> ! {
     let mut steps = VecDeque::from(further.to_vec());
-    let (start, guards) = loop {
+    let (start, mode) = loop {
         match origins[number] {
-            Origin::Start(start, guards) => break (start, guards),
+            Origin::Start(start, mode) => break (start, mode),
             Origin::After(earlier, step) => {
                 steps.push_front(step);
                 number = earlier;
@@ -109,7 +109,7 @@ fn fail(origins: &[Origin], mut number: usize, further: &[Step], rule: &str) -> 
         }
     };
     let mut ensemble = Ensemble::new();
-    let (mut state, mut trace) = (ensemble.start(start, guards), start.to_string());
+    let (mut state, mut trace) = (ensemble.start(start, mode), start.to_string());
     for step in steps {
         let next = ensemble.apply(&state, step).unwrap_or(state);
         trace += &format!("\n{}", ensemble.describe(&state, step, &next));

@@ -79,6 +79,14 @@ pub enum Guards {
     OnlyWithData,
 }
 
+/// What all voters of a search run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Mode {
+    pub guards: Guards,
+    /// False with `failover=java`.
+    pub has_quick_failover: bool,
+}
+
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Voter {
     index: usize,
@@ -88,20 +96,20 @@ pub struct Voter {
     pub vote: Vote,
     core: ElectionCore,
     known: KnownHistories,
-    pub guards: Guards,
+    pub mode: Mode,
     has_served: bool,
     packets: Vec<Packet>,
 }
 
 impl Voter {
-    pub fn stopped(index: usize, disk: Disk, guards: Guards) -> Voter {
+    pub fn stopped(index: usize, disk: Disk, mode: Mode) -> Voter {
         Voter {
-            guards,
+            mode,
             index,
             disk,
             stage: Stage::Stopped,
             vote: Vote::looking(sid(index), disk.last_zxid, 0, disk.current_epoch),
-            core: ElectionCore::new(Rounds::new(sid(index), 200, 200), true),
+            core: ElectionCore::new(Rounds::new(sid(index), 200, 200), mode.has_quick_failover),
             known: KnownHistories::default(),
             has_served: false,
             packets: Vec::new(),
@@ -109,8 +117,8 @@ impl Voter {
     }
 
     /// After the first election of a new ensemble.
-    pub fn serving(index: usize, disk: Disk, leader: usize, guards: Guards) -> Voter {
-        let mut voter = Voter::stopped(index, disk, guards);
+    pub fn serving(index: usize, disk: Disk, leader: usize, mode: Mode) -> Voter {
+        let mut voter = Voter::stopped(index, disk, mode);
         voter.look(None, &mut Outbox::default());
         let state = if index == leader { ServerState::Leading } else { ServerState::Following };
         voter.vote = Vote { state, ..Vote::looking(sid(leader), Zxid(0), 1, Epoch(0)) };
@@ -135,6 +143,7 @@ impl Voter {
             self.known.look(NOW);
         }
         let own = OwnHistory {
+            has_lost_logs: false,
             learner_type: LearnerType::Participant,
             last_logged_zxid: self.disk.last_zxid,
             current_epoch: self.disk.current_epoch,
@@ -160,6 +169,9 @@ impl Voter {
     }
 
     pub fn report_silence(&mut self, out: &mut Outbox) {
+        if !self.mode.has_quick_failover {
+            return;
+        }
         self.stage = Stage::Asking;
         *out = [Some(Message { vote: self.vote, hears_nothing: true }); 3];
     }
@@ -271,7 +283,7 @@ impl Voter {
     }
 
     fn remembers_histories(&self) -> bool {
-        self.guards
+        self.mode.guards
             != if self.disk.current_epoch == Epoch(0) {
                 Guards::OnlyWithData
             } else {

@@ -210,26 +210,3 @@ fn wrong_members_end_the_start_with_the_code_of_java() {
         MEMBERS.iter().map(try_one).collect()
     });
 }
-
-/// Somebody frees space with `> log.1`.
-#[test]
-fn a_server_whose_open_log_is_truncated_ends_with_a_line_that_says_so() {
-    let directory = TempDir::with_prefix("zabkeeper-test-").unwrap();
-    let port = Port::claim().unwrap();
-    let args = [port.number().to_string(), "data".into()];
-    let mut server = start(Target::Zabkeeper, directory.path(), &args, &[]);
-    let connect = || ZooKeeper::connect(port.addr(), LONG_SESSION_MS, Duration::from_secs(10)).ok();
-    let mut client = wait_until(TIMEOUT, connect).expect("a session");
-    let mut create = |path: &str| {
-        client.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent).map(|_| ())
-    };
-    create("/before").unwrap();
-    fs::write(directory.path().join("data/version-2/log.1"), b"").unwrap();
-    assert!(create("/after").is_err(), "nothing is acknowledged that is not on the disk");
-    assert_eq!(wait(&mut server).and_then(|status| status.code()), Some(1));
-    let log = fs::read_to_string(directory.path().join("log")).unwrap();
-    assert!(log.contains("log.1: write: the open transaction log was cut from outside"), "{log}");
-    // The content of the snapshots is there.
-    let _server = start(Target::Zabkeeper, directory.path(), &args, &[]);
-    assert!(wait_until(TIMEOUT, connect).is_some(), "starts again");
-}

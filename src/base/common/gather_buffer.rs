@@ -52,6 +52,18 @@ impl<T: Deref<Target: AsRef<[u8]>>> GatherBuffer<T> {
         self.long_bytes += later.long_bytes;
     }
 
+    /// As [`append`](Self::append), for a caller that keeps `later`.
+    pub fn append_copy(&mut self, later: &GatherBuffer<T>)
+    where
+        T: Clone,
+    {
+        assert_eq!(later.written, 0, "a buffer that was written in part goes first");
+        let offset = self.copied.len();
+        self.copied.extend_from_slice(&later.copied);
+        self.long.extend(later.long.iter().map(|(at, piece)| (offset + at, piece.clone())));
+        self.long_bytes += later.long_bytes;
+    }
+
     /// The number of bytes that are not written yet.
     pub fn len(&self) -> usize {
         self.copied.len() + self.long_bytes - self.written

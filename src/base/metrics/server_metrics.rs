@@ -129,7 +129,8 @@ impl ServerMetrics {
 /// one of Java 3.10.
 #[must_use]
 pub fn is_unknown_to_java(name: &str) -> bool {
-    const NAMES: [&str; 6] = [
+    const NAMES: [&str; 7] = [
+        "removed_files_count",
         "sequence_numbers_near_end",
         "tree_differences",
         "tree_size_bytes",
@@ -238,6 +239,8 @@ server_metrics! {
     outstanding_changes_removed: Counter,
     /// Sequential nodes below parents that have used up three quarters of the numbers. Not in Java.
     sequence_numbers_near_end: Counter,
+    /// Times that a log or snapshot which a start needs was removed or cut from outside.
+    removed_files_count: Counter,
     /// Ms inside Prep.
     prep_process_time: AvgMinMax,
     /// Ms in the processor after Prep.

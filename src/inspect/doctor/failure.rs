@@ -62,7 +62,9 @@ impl Failure<'_> {
             PersistenceError::UnfinishedRestore(_) => {
                 (Kind::UnfinishedRestore, Repair::RestoreAgain)
             }
+            PersistenceError::Unsaved { .. } => (Kind::MissingTransactions, restore()),
             PersistenceError::ZxidOrder { .. }
+            | PersistenceError::Removed(_)
             | PersistenceError::FaultySerialization(_)
             | PersistenceError::Poisoned(_)
             | PersistenceError::NothingToTruncate

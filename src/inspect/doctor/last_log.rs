@@ -5,7 +5,7 @@
 use super::contents::Contents;
 use super::server_directories::{Role, ServerDirectories, entries, name_of};
 use super::trial::Trial;
-use crate::persistence::REPLACED_DIR;
+use crate::persistence::{NO_LOG_FILE, REPLACED_DIR};
 use crate::proto::Zxid;
 
 /// The newest snapshot, if no log reaches it.
@@ -15,8 +15,8 @@ pub(super) struct Unlogged {
     /// Whether a leader may have sent it. Then it is the only one that no log reaches. A server whose
     /// logs were lost mostly has several.
     pub(super) may_be_sent: bool,
-    /// Whether the log directory shows that a leader has: our server moves the replaced logs into a
-    /// folder there. Java's leaves them where they are.
+    /// Whether the log directory shows that a leader has: our server leaves a mark there, and its
+    /// earlier releases a folder with the replaced logs. Java's leaves no sign.
     pub(super) is_sent: bool,
 }
 
@@ -42,6 +42,10 @@ impl Unlogged {
         let zxids = snapshots.map(|snapshot| snapshot.file.zxid).filter(is_unlogged);
         let mut unlogged: Vec<Zxid> = zxids.collect();
         let snapshot = unlogged.pop()?;
+        if place.log_dir().join(NO_LOG_FILE).exists() {
+            let marked = Unlogged { snapshot, may_be_sent: true, is_sent: true };
+            return (place.role != Role::Standalone).then_some(marked);
+        }
         let may_be_sent = place.role != Role::Standalone && unlogged.is_empty();
         // A cut of the log makes the folder too, but seldom puts a snapshot into it.
         let replaced = entries(&place.snap_dir().join(REPLACED_DIR));

@@ -7,6 +7,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
@@ -18,6 +19,21 @@ use crate::server::chain::sync_request_processor::{
 };
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::tree::SESSION_MOVE_CXID;
+
+/// The most that may wait for the disk of a member whose ensemble commits without it.
+const BACKLOG_BYTES_MAX: usize = 256 << 20;
+
+/// The reason why a member ends its role before the queue of its log fills its memory.
+#[derive(Debug, thiserror::Error)]
+#[error("{} MiB of transactions wait for this server's disk", .0 >> 20)]
+pub struct LogBacklog(usize);
+
+/// Admission limits the queue of a member that the commits wait for. This limits the others.
+pub fn check_backlog(server: &ZooKeeperServer) -> Result<(), LogBacklog> {
+    let bytes = server.stats().unlogged_bytes.load(Ordering::Relaxed);
+    let is_passed = || server.db().last_processed_zxid() > server.stats().last_synced_zxid();
+    if bytes > BACKLOG_BYTES_MAX && is_passed() { Err(LogBacklog(bytes)) } else { Ok(()) }
+}
 
 /// A transaction that is on the disk.
 #[derive(Debug, Clone, Copy)]

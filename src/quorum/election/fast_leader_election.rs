@@ -151,11 +151,15 @@ impl FastLeaderElection {
 
     /// Looks for a leader. Blocks until there is one, and then sets the peer's vote and state.
     /// Returns `None` if the server shuts down, a new configuration was adopted (call again), or
-    /// the peer is not looking.
+    /// the peer is not looking. Calls `every_second` meanwhile.
     #[must_use]
-    pub fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
+    pub fn look_for_leader(
+        &self,
+        start: ElectionStart,
+        every_second: &mut dyn FnMut(),
+    ) -> Option<Vote> {
         let mut core = self.shared.core.lock().take()?;
-        let vote = self.shared.look_for_leader(&mut core, start);
+        let vote = self.shared.look_for_leader(&mut core, start, every_second);
         *self.shared.core.lock() = Some(core);
         vote
     }
@@ -224,7 +228,12 @@ impl Shared {
         ElectionView { membership: self.peer.membership(), oracle: self.peer.oracle_says() }
     }
 
-    fn look_for_leader(&self, core: &mut ElectionCore, start: ElectionStart) -> Option<Vote> {
+    fn look_for_leader(
+        &self,
+        core: &mut ElectionCore,
+        start: ElectionStart,
+        every_second: &mut dyn FnMut(),
+    ) -> Option<Vote> {
         log::info!(
             "New election. My id = {}, proposed zxid={}",
             self.peer.my_id(),
@@ -257,7 +266,7 @@ impl Shared {
                 return Some(vote);
             }
             // An event that sets no timer does not change the running one.
-            event = match self.poll_inbox(core, deadline, &mut watch) {
+            event = match self.poll_inbox(core, deadline, &mut watch, every_second) {
                 Polled::Item(Inbox::Notification(notification)) => {
                     watch.heard.insert(notification.sid);
                     ElectionEvent::Notification(notification)
@@ -281,6 +290,7 @@ impl Shared {
         core: &ElectionCore,
         deadline: Option<Instant>,
         watch: &mut Watch,
+        every_second: &mut dyn FnMut(),
     ) -> Polled<Inbox> {
         loop {
             let now = Instant::now();
@@ -290,6 +300,7 @@ impl Shared {
             }
             if now >= watch.next_report {
                 watch.next_report = now + PENDING_REPORT;
+                every_second();
                 let membership = self.peer.membership();
                 if let Some(text) =
                     membership.quorum().pending_text("a leader", &core.rounds.vote_set)

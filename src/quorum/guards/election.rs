@@ -22,6 +22,12 @@ pub(crate) fn is_for_lost_history(rounds: &Rounds, vote: &Vote) -> bool {
     vote.id == rounds.my_id && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
 }
 
+/// Observers have no vote to withhold, and their zxid is negative.
+fn counts_as_empty(rounds: &Rounds) -> bool {
+    let zxid = rounds.init_zxid();
+    zxid == Zxid(0) || (rounds.own.has_lost_logs && zxid > Zxid(0))
+}
+
 /// If this server has no data: one of the `others` that may have more than the candidate.
 pub(crate) fn voter_with_more(
     rounds: &Rounds,
@@ -29,7 +35,7 @@ pub(crate) fn voter_with_more(
     others: &[VoterHistory],
     candidate: Candidate,
 ) -> Option<VoterHistory> {
-    if rounds.init_zxid() != Zxid(0) || !view.valid_voter(candidate.id) {
+    if !counts_as_empty(rounds) || !view.valid_voter(candidate.id) {
         return None;
     }
     let end = history_end(candidate.peer_epoch, candidate.zxid);
@@ -72,7 +78,7 @@ pub(crate) fn withdraw_vote(rounds: &mut Rounds, view: &ElectionView, sid: Serve
 /// Makes a server without data repeat its vote regularly, because a voter counts as silent only if it is
 /// asked. If a short timer `is_running`, notifications do not restart it.
 pub(crate) fn keep_asking(rounds: &mut Rounds, others: &[VoterHistory], is_running: bool) {
-    let is_waiting = rounds.init_zxid() == Zxid(0) && others.iter().any(|it| !it.is_shown);
+    let is_waiting = counts_as_empty(rounds) && others.iter().any(|it| !it.is_shown);
     if is_waiting && rounds.phase == Phase::Looking {
         rounds.timeout_ms = rounds.timeout_ms.min(EMPTY_VOTER_ASK_MS);
         rounds.actions.retain(|action| !matches!(action, ElectionAction::SetTimer { .. }));

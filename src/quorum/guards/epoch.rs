@@ -28,6 +28,11 @@ impl EpochGuards {
         EpochGuards { is_restored, ..EpochGuards::default() }
     }
 
+    /// Called with the leader's own id if it has lost its logs, which its summary does not show.
+    pub fn count_as_empty(&mut self, sid: ServerId) {
+        self.empty.insert(sid);
+    }
+
     /// Called with each ACKEPOCH. Returns true if the leader was restored, and `sid` was not.
     pub fn note_ack(&mut self, core: &EpochNegotiation, sid: ServerId, its: StateSummary) -> bool {
         if !core.is_election_finished() {

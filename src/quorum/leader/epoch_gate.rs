@@ -53,6 +53,10 @@ impl EpochGate {
     /// Starts without learners. `summary` describes the end of the leader's history.
     pub fn new(peer: &Arc<QuorumPeer>, summary: StateSummary) -> EpochGate {
         let quorum = Arc::clone(peer.membership().quorum());
+        let mut guards = EpochGuards::new(peer.epochs().is_just_restored());
+        if peer.epochs().has_lost_logs() {
+            guards.count_as_empty(peer.my_id());
+        }
         EpochGate {
             state: Mutex::new(
                 // Waiting threads check under this lock whether the peer should stop.
@@ -60,7 +64,7 @@ impl EpochGate {
                 GateState {
                     core: EpochNegotiation::new(peer.my_id(), summary, quorum),
                     to_write: None,
-                    guards: EpochGuards::new(peer.epochs().is_just_restored()),
+                    guards,
                     failover: Joining::new(peer),
                     is_over: false,
                     is_serving: false,

@@ -27,6 +27,7 @@ use crate::peer::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::persistence::PersistenceError;
 use crate::proto::Zxid;
 use crate::server::running_server::NotStarted;
+use crate::storage::lost_logs;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::epoch::StateSummary;
 
@@ -97,6 +98,10 @@ fn lead_with(
             return Ok((database, Outcome::NoQuorum { has_timed_out, is_unreached }));
         }
     };
+    if let Err(error) = lost_logs::end(leader.peer().epochs(), &database.snap_log) {
+        shut_down(leader, &mut acceptor, &error.to_string());
+        return Err(error.into());
+    }
     // `startZkServer`, and then the loop of pings.
     let start = initial_zxid(leader, start);
     database.begin_epoch(start);

@@ -13,6 +13,7 @@ use super::failover::lead_loop::{HandOverSlot, LeadFailover};
 use super::leader::Leader;
 use super::learner_cnx_acceptor::LearnerCnxAcceptor;
 use super::learner_master::LearnerMaster;
+use crate::chain::txn_logger::check_backlog;
 use crate::failover::role_memory::Outcome;
 use crate::peer::config_writer::ConfigWriter;
 use crate::proto::{ServerId, Zxid};
@@ -140,6 +141,9 @@ impl<'a> LeadLoop<'a> {
         self.next_half_tick = in_half_a_tick(leader);
         if !self.server.is_running() {
             return elect("Unexpected internal error");
+        }
+        if let Err(backlog) = check_backlog(self.server) {
+            return elect(backlog.to_string());
         }
         if leader.tree_poll.contradicts_itself() {
             return elect("the digests of its transactions are not those of its tree");

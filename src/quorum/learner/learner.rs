@@ -8,6 +8,7 @@
 //! An error of the leader ends only the connection, also if the log cannot be cut as it asks.
 
 mod dial;
+mod store_snapshot;
 
 use std::io;
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -21,7 +22,7 @@ use super::leader_packet;
 use super::leader_queries::LeaderStep;
 use super::learner_zookeeper_server::LearnerZooKeeperServer;
 use super::observer_master::ObserverMaster;
-use crate::chain::txn_logger::LogLag;
+use crate::chain::txn_logger::{LogBacklog, LogLag, check_backlog};
 use crate::common::config::QuorumServer;
 use crate::common::log::rate_logger::RateLogger;
 use crate::common::millis::WallMs;
@@ -47,6 +48,7 @@ use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::storage::lost_logs;
 use crate::storage::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::verifier::QuorumVerifier;
 use crate::zab::learner_sync::{
@@ -100,6 +102,9 @@ enum FollowError {
     /// No leader waits for an observer's log, so its queue would grow without end.
     #[error("this observer's log lags by {0} ms, which is more than syncLimit")]
     LogLags(u64),
+    /// The learner comes back when its disk has caught up.
+    #[error("{0}")]
+    Backlog(#[from] LogBacklog),
     /// The disk failed. The process ends.
     #[error("{0}")]
     Disk(PersistenceError),
@@ -396,6 +401,7 @@ impl Learner<'_> {
         if let Some(last) = to_log.last() {
             self.count_proposals(&to_log);
             self.server().log(&to_log);
+            check_backlog(self.server().server())?;
             if self.kind == (LearnerKind::Observer { has_log: true }) {
                 let synced = self.server().server().stats().last_synced_zxid();
                 let lag_ms = self.log_lag.measure(last.zxid(), synced);
@@ -451,9 +457,7 @@ impl Learner<'_> {
                 self.tree_is_ahead = true;
                 self.database().start_from_nothing()?;
             }
-            LearnerAction::Fsync => {
-                self.database().snap_log.commit()?;
-            }
+            LearnerAction::Fsync => self.database().commit()?,
             LearnerAction::WriteSnapshot => {
                 self.database().snap_log.close()?;
                 if let Err(error) = self.database().take_snapshot_synced() {
@@ -463,13 +467,14 @@ impl Learner<'_> {
                 }
                 self.tree_is_ahead = false;
             }
-            LearnerAction::ReplaceFiles => self.replace_files()?,
+            LearnerAction::ReplaceFiles => self.store_snapshot()?,
             LearnerAction::WriteCurrentEpoch(epoch) => {
                 let written = self.peer.epochs().set_current_epoch(epoch);
                 self.epoch_written(written)?;
                 log::info!("Set the current epoch to {epoch}");
             }
             LearnerAction::SendAck(zxid) => {
+                lost_logs::end(self.peer.epochs(), &self.database().snap_log)?;
                 self.peer.state().set_sync_mode(SyncMode::None);
                 self.connected().link.send_acks([zxid]);
                 log::info!("Sent ack to leader with zxid {zxid}");
@@ -572,29 +577,6 @@ impl Learner<'_> {
     fn is_role_up_to_date(&self) -> bool {
         let leader = self.peer.state().current_vote().id;
         self.peer.membership().keeps_role(self.kind.learner_type(), leader)
-    }
-
-    fn replace_files(&mut self) -> Result<(), FollowError> {
-        // The leader has sent everything that it applied while it wrote the snapshot.
-        self.db.tree_mut().set_fuzzy(false);
-        // The mark comes right before the copy takes effect. A copy without it would have a vote.
-        let is_copied = !self.tree_check.is_leader_confirmed;
-        if is_copied && self.database().snap_log.has_nothing_to_replace()? {
-            self.epoch_written(self.peer.epochs().set_tree_copied(true))?;
-        }
-        if let Err(error) = self.database().write_replacement() {
-            self.peer.metrics().snapshot_error_count.increment();
-            return Err(FollowError::Snapshot(error));
-        }
-        if is_copied {
-            self.epoch_written(self.peer.epochs().set_tree_copied(true))?;
-        }
-        self.database().snap_log.finish_replacement()?;
-        if !is_copied {
-            self.peer.epochs().confirm_copied_tree();
-        }
-        self.tree_is_ahead = false;
-        Ok(())
     }
 
     fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {
@@ -785,6 +767,8 @@ impl Learner<'_> {
         let database = match std::mem::replace(&mut self.phase, Phase::Changing) {
             Phase::Joining(mut database) => {
                 if self.tree_is_ahead {
+                    // Memory no longer has what removed files had. The next start judges the rest.
+                    database.snap_log.check_files()?;
                     database.reload()?;
                 }
                 database.snap_log.close()?;

@@ -109,7 +109,8 @@ impl ElectionPeer for QuorumPeer {
     }
 
     fn awaited_histories(&self) -> Vec<VoterHistory> {
-        if self.epochs().current_epoch() == Epoch(0) { self.other_histories() } else { Vec::new() }
+        let is_empty = self.epochs().current_epoch() == Epoch(0) || self.epochs().has_lost_logs();
+        if is_empty { self.other_histories() } else { Vec::new() }
     }
 
     fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {

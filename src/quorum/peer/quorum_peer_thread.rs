@@ -19,6 +19,7 @@ use crossbeam_channel::bounded;
 
 use super::peer_state::ZabState;
 use super::quorum_peer::QuorumPeer;
+use super::side_files::SideFiles;
 use crate::common::config::{LeaderPriority, LearnerType};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::stop_signal::StopSignal;
@@ -29,7 +30,9 @@ use crate::failover::role_memory::{Next, Outcome};
 use crate::persistence::{FileSnap, VERSION_DIR};
 use crate::proto::{Epoch, Zxid};
 use crate::server::running_server::Service;
+use crate::server::state::removed_files::CHECK_INTERVAL;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::storage::lost_logs;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::election::OwnHistory;
 use crate::zab::{ServerState, Vote};
@@ -43,7 +46,9 @@ const ELECTION_PAUSE: Duration = Duration::from_millis(10);
 /// The roles, as the thread runs them.
 pub trait Roles: Send + Sync {
     /// Looks for a leader and sets the server's state; `None` if the election was interrupted.
-    fn look_for_leader(&self, start: ElectionStart) -> Option<Vote>;
+    /// Calls `every_second` meanwhile.
+    fn look_for_leader(&self, start: ElectionStart, every_second: &mut dyn FnMut())
+    -> Option<Vote>;
     /// Takes the place of [`look_for_leader`](Self::look_for_leader) when the state and the leader are
     /// set already.
     fn skip_election(&self);
@@ -123,10 +128,15 @@ fn run(
 ) -> Result<(), CriticalError> {
     log::debug!("Starting quorum peer");
     let _pause_watch = super::failover::client_hold::watch_pauses(peer).transpose()?;
+    let side_files = SideFiles::read(peer, database.snap_log.snap_dir());
+    database.snap_log.write_side_files = Some(Box::new(move || side_files.write_missing()));
+    let shutdown = database.db.shutdown().clone();
+    let _hook = peer.shutdown().on_stop(move || shutdown.stop());
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;
     while peer.is_running() {
+        database.save_if_removed()?;
         let state = peer.server_state();
         let had_log = std::mem::replace(&mut has_log, peer.is_sync_enabled());
         if has_log && !had_log {
@@ -146,6 +156,7 @@ fn run(
             ServerState::Observing => roles.observe(peer, database)?,
             ServerState::Leading => roles.lead(peer, database)?,
         };
+        database.save_if_removed()?;
         // The last reconfiguration may have ended the role. If its commit has reached nobody else, the
         // others believe in it because this server vouches for it.
         peer.sync_activated_config()?;
@@ -197,6 +208,7 @@ fn run(
             peer.shutdown().wait_for(Duration::from_millis(pause_ms));
         }
     }
+    database.save_if_removed()?;
     database.snap_log.close()?;
     database.db.abandon_snapshot();
     log::warn!("QuorumPeer main thread exited");
@@ -215,7 +227,7 @@ fn state_for(peer: &QuorumPeer, next: Next) -> ServerState {
 
 fn run_election(
     peer: &Arc<QuorumPeer>,
-    database: QuorumDatabase,
+    mut database: QuorumDatabase,
     committed: Option<Zxid>,
     roles: &Arc<dyn Roles>,
 ) -> Result<QuorumDatabase, CriticalError> {
@@ -224,7 +236,13 @@ fn run_election(
     peer.reconfiguration().apply_config();
     let start = election_start(peer, &database, committed);
     if !peer.config().connections.readonlymode_enabled {
-        look_for_leader(peer, &**roles, start);
+        let mut saved = Ok(());
+        look_for_leader(peer, &**roles, start, &mut || {
+            if saved.is_ok() {
+                saved = database.save_if_removed();
+            }
+        });
+        saved?;
         return Ok(database);
     }
     let (stop, (give_back, given_back)) = (StopSignal::default(), bounded(1));
@@ -239,7 +257,7 @@ fn run_election(
         stop,
         thread::spawn_critical(name, stack_bytes, peer.listener(), body)?,
     );
-    look_for_leader(peer, &**roles, start);
+    look_for_leader(peer, &**roles, start, &mut || {});
     drop(read_only);
     let why = "the read-only server has failed";
     given_back.try_recv().map_err(|_| CriticalError::new(ExitCode::UnexpectedError, why))
@@ -254,6 +272,7 @@ fn election_start(
 ) -> ElectionStart {
     let is_candidate = peer.divergence.lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
+        _ if lost_logs::is_certain(peer.epochs(), &database.snap_log) => (Zxid::NONE, Epoch(0)),
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
         false => (Zxid(0), Epoch(0)),
     };
@@ -261,20 +280,27 @@ fn election_start(
     let mut memory = peer.memory.lock();
     let (yields, silent) = memory.elects();
     let learner_type = peer.membership().learner_type();
+    let has_lost_logs = peer.epochs().has_lost_logs();
+    let has_data = current_epoch > Epoch(0) && !has_lost_logs;
     ElectionStart {
-        own: OwnHistory { learner_type, last_logged_zxid, current_epoch },
+        own: OwnHistory { learner_type, last_logged_zxid, current_epoch, has_lost_logs },
         silent,
         committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
         has_served: memory.has_served(),
         yields: yields || is_last_resort || peer.server_slot().is_stopping(),
         // Members without data must not displace the only one that has some.
-        avoids: if current_epoch > Epoch(0) { memory.unreached() } else { Default::default() },
+        avoids: if has_data { memory.unreached() } else { Default::default() },
     }
 }
 
-fn look_for_leader(peer: &QuorumPeer, roles: &dyn Roles, start: ElectionStart) {
+fn look_for_leader(
+    peer: &QuorumPeer,
+    roles: &dyn Roles,
+    start: ElectionStart,
+    every_second: &mut dyn FnMut(),
+) {
     peer.start_election();
-    match roles.look_for_leader(start) {
+    match roles.look_for_leader(start, every_second) {
         Some(vote) => {
             peer.state().log();
             peer.state().set_current_vote(vote);
@@ -307,7 +333,7 @@ fn serve_read_only(
         database.rewind(zxid)?;
     }
     match roles.serve_read_only(peer, &database.db, database.snap_log.snap_log()) {
-        Ok(_server) => stop.wait(),
+        Ok(_server) => stop.ticks(CHECK_INTERVAL).try_for_each(|()| database.save_if_removed())?,
         Err(error) => log::error!("FAILED to start ReadOnlyZooKeeperServer: {error}"),
     }
     if rewound.is_some() {
@@ -373,7 +399,7 @@ mod tests {
     }
 
     impl Roles for Script {
-        fn look_for_leader(&self, start: ElectionStart) -> Option<Vote> {
+        fn look_for_leader(&self, start: ElectionStart, _: &mut dyn FnMut()) -> Option<Vote> {
             let zxid = start.own.last_logged_zxid;
             self.trace.lock().unwrap().push(format!("looks with {zxid}"));
             let Some(next) = self.roles.lock().unwrap().pop() else {

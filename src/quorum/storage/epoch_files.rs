@@ -39,6 +39,7 @@ pub struct EpochFiles {
     accepted: AtomicI64,
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
+    has_lost_logs: AtomicBool,
     activated_config: ActivatedConfig,
     /// The epoch of the restore that made the directory.
     restored: Option<Epoch>,
@@ -59,6 +60,7 @@ impl EpochFiles {
             current: AtomicI64::new(current.at_start.0),
             accepted: AtomicI64::new(accepted.at_start.0),
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
+            has_lost_logs: AtomicBool::new(false),
             activated_config: ActivatedConfig::load(snap_dir)?,
             restored,
         })
@@ -94,6 +96,43 @@ impl EpochFiles {
         write(&self.snap_dir, ACCEPTED_EPOCH_FILE, epoch.0)?;
         self.accepted.store(epoch.0, Ordering::Release);
         Ok(())
+    }
+
+    /// Called at a start without the logs after `snapshot`. `currentEpoch` promises the history that its
+    /// epoch began with, and would win against a voter that has more.
+    pub(super) fn fall_back_to(&self, snapshot: Zxid) -> io::Result<()> {
+        let epoch = snapshot.epoch().max(Epoch(0));
+        if epoch < self.current_epoch() {
+            write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
+            self.current.store(epoch.0, Ordering::Release);
+        }
+        self.has_lost_logs.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Whether this server has started without its logs, and has had no leader since.
+    pub fn has_lost_logs(&self) -> bool {
+        self.has_lost_logs.load(Ordering::Acquire)
+    }
+
+    pub(super) fn take_lost_logs(&self) -> bool {
+        self.has_lost_logs.swap(false, Ordering::AcqRel)
+    }
+
+    /// Writes the files again that were removed. The owner of the log calls it, while no epoch changes.
+    pub fn write_missing(&self) -> io::Result<()> {
+        let is_missing = |name| !self.snap_dir.join(name).exists();
+        if is_missing(ACCEPTED_EPOCH_FILE) {
+            write(&self.snap_dir, ACCEPTED_EPOCH_FILE, self.accepted_epoch().0)?;
+        }
+        if is_missing(CURRENT_EPOCH_FILE) {
+            write(&self.snap_dir, CURRENT_EPOCH_FILE, self.current_epoch().0)?;
+        }
+        if self.is_tree_copied() && is_missing(COPIED_TREE_FILE) {
+            fs::File::create(self.snap_dir.join(COPIED_TREE_FILE))?;
+            sync_dir(&self.snap_dir)?;
+        }
+        self.activated_config.write_if_missing()
     }
 
     /// The newest configuration that is known to be committed.
@@ -158,6 +197,11 @@ impl StartEpoch {
 }
 
 impl StartEpochs {
+    /// See [`EpochFiles::is_just_restored`].
+    pub(super) fn is_just_restored(&self) -> bool {
+        self.restored == Some(self.current.at_start)
+    }
+
     /// Reads the files in `snap_dir`. Errors: a file holds no number, or cannot be read.
     pub fn read(snap_dir: &Path, last_logged: Zxid) -> io::Result<StartEpochs> {
         for name in [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] {
@@ -381,8 +425,8 @@ mod tests {
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!((file("currentEpoch"), file("acceptedEpoch")), ("7".into(), "8".into()));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
-        fs::remove_dir_all(dir.path()).unwrap();
-        assert!(epochs.set_current_epoch(Epoch(9)).is_err());
+        fs::create_dir(dir.path().join("currentEpoch.tmp")).unwrap();
+        assert!(epochs.set_current_epoch(Epoch(10)).is_err());
         assert_eq!((epochs.current_epoch(), epochs.accepted_epoch()), (Epoch(7), Epoch(8)));
     }
 }

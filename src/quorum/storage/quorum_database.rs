@@ -32,8 +32,10 @@ use crate::persistence::{FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreT
 use crate::proto::{SessionId, Zxid};
 use crate::server::state::committed_log::{CommittedLog, ReplayedLog};
 use crate::server::state::count_writes::CountWrites;
+use crate::server::state::open_snapshot::{NamedAfter, OpenSnapshot};
+use crate::server::state::removed_files::DataSaver;
 use crate::server::state::restore::{self, CountedTree, WHOLE_LOG, tree_options};
-use crate::server::state::snapshot_taker::take_snapshot;
+use crate::server::state::snapshot_taker::{take_snapshot, write_tree};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::storage::guards::logged_config;
 use crate::tree::DataTree;
@@ -101,6 +103,7 @@ impl QuorumDatabase {
         metrics: &Arc<ServerMetrics>,
         membership: &CurrentMembership,
     ) -> Result<QuorumDatabase, PersistenceError> {
+        snap_log.is_unsaved_fatal = false;
         let mut committed = CommittedLog::new(commit_log_count(config));
         let (mut tree, sessions) = load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed)?;
         refresh_config_node(&mut tree, &membership.load(), config, metrics);
@@ -175,7 +178,34 @@ impl QuorumDatabase {
     /// Applies the transactions that are in the log but not in the tree (Java:
     /// `fastForwardDataBase`). Call it while no role uses the database. Closes the log.
     pub fn fast_forward(&mut self) -> Result<Zxid, PersistenceError> {
-        self.snap_log.close()?;
+        loop {
+            self.save_if_removed()?;
+            self.snap_log.close()?;
+            match self.apply_logged() {
+                Err(_) if self.snap_log.check_files().is_err() => {} // Removed during the replay.
+                result => return result,
+            }
+        }
+    }
+
+    /// See [`DataSaver::save_if_removed`]. The tree must not be a leader's unwritten snapshot.
+    pub fn save_if_removed(&mut self) -> Result<(), PersistenceError> {
+        let (saver, files) = self.saver();
+        saver.save_if_removed(files)
+    }
+
+    /// Makes the appended transactions durable. The tree must have them.
+    pub fn commit(&mut self) -> Result<(), PersistenceError> {
+        let (saver, files) = self.saver();
+        saver.commit(files).map(drop)
+    }
+
+    fn saver(&mut self) -> (DataSaver<'_>, &mut FileTxnSnapLog) {
+        let settings = &self.config.storage;
+        (DataSaver { db: &self.db, settings, metrics: &self.metrics }, &mut self.snap_log)
+    }
+
+    fn apply_logged(&mut self) -> Result<Zxid, PersistenceError> {
         let (mut tree, mut sessions) = self.take();
         let before = tree.last_processed_zxid();
         // Rule: the committed log matches the tree, without a hole.
@@ -208,6 +238,7 @@ impl QuorumDatabase {
     /// Takes the transactions after `last` out of the tree, unless a snapshot has them. They stay in
     /// the log, and [`fast_forward`](Self::fast_forward) applies them again.
     pub fn rewind(&mut self, last: Zxid) -> Result<(), PersistenceError> {
+        self.save_if_removed()?;
         // Clients may have seen the start of an epoch, which is in no log.
         if self.reload_up_to(last)? < last && last.counter() == 0 {
             self.set_last_processed_zxid(last);
@@ -240,6 +271,7 @@ impl QuorumDatabase {
     /// Errors: [`CannotTruncate`](DatabaseError::CannotTruncate) if the log or the snapshots do not
     /// reach back so far. Then nothing has changed.
     pub fn truncate_log(&mut self, zxid: Zxid) -> Result<(), DatabaseError> {
+        self.save_if_removed()?;
         self.snap_log.close()?;
         match self.snap_log.truncate_history(zxid) {
             Ok(()) => {}
@@ -263,6 +295,7 @@ impl QuorumDatabase {
         stream: &mut impl BufRead,
         zxid: Zxid,
     ) -> Result<(), DatabaseError> {
+        self.save_if_removed()?;
         self.snap_log.close()?;
         self.clear();
         let mut tree = DataTree::new(tree_options(&self.config.data));
@@ -279,6 +312,7 @@ impl QuorumDatabase {
     /// Like [`deserialize_snapshot`](Self::deserialize_snapshot) with an empty tree: the leader
     /// sends its whole history.
     pub fn start_from_nothing(&mut self) -> Result<(), PersistenceError> {
+        self.save_if_removed()?;
         self.snap_log.close()?;
         self.clear();
         self.show_config();
@@ -299,6 +333,18 @@ impl QuorumDatabase {
     pub fn write_replacement(&mut self) -> Result<(), PersistenceError> {
         let snap = self.snap_log.begin_replacement()?;
         take_snapshot(&self.db, &snap, &self.config.storage, &self.metrics).map(|_| ())
+    }
+
+    /// Writes a leader's snapshot beside the older files, but does not give it its name yet.
+    pub fn write_in_place(&mut self) -> Result<OpenSnapshot, PersistenceError> {
+        write_tree(&self.db, self.snap_log.snap_log(), NamedAfter::LastZxid)
+    }
+
+    /// Makes that snapshot durable. The log goes on after it.
+    pub fn finish_in_place(&mut self, written: OpenSnapshot) -> Result<(), PersistenceError> {
+        let snap = self.snap_log.snap_log();
+        let snapshot = written.finish(self.db.tree(), snap, &self.config.storage, &self.metrics)?;
+        self.snap_log.continue_after(snapshot.zxid)
     }
 
     /// Removes the ephemeral nodes of unknown sessions, as a leader does before it leads (Java:

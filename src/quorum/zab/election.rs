@@ -52,6 +52,8 @@ pub struct OwnHistory {
     /// -1 if its data directory has no database, so that it may not choose.
     pub last_logged_zxid: Zxid,
     pub current_epoch: Epoch,
+    /// Whether it may have acknowledged more than that. Only the guards read this.
+    pub has_lost_logs: bool,
 }
 
 /// The vote of the server `sid`, with its round and the state of that server.

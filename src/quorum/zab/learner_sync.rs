@@ -26,9 +26,8 @@
 //!   (synchronising) or ends the process (following).
 //! - `currentEpoch` is written at each border of an epoch within a DIFF, not only at its end. Java
 //!   does not start if the log has a later epoch than that file.
-//! - After a SNAP the older files are set aside. Java keeps logs that end before the snapshot. Once
-//!   the next log starts a new epoch, nobody can see that transactions are missing in between, and
-//!   a leader with such logs would send a DIFF with a hole.
+//! - If a learner's files go beyond the snapshot of a SNAP, they are set aside. Java replays them
+//!   over that snapshot at its next start.
 //! - An observer without a log writes `currentEpoch` only with a snapshot. If it becomes a voter,
 //!   it must not win with an epoch whose history it has never written.
 //! - Leaders older than ZAB 1.0 (3.3) are refused.

@@ -23,10 +23,13 @@ use crate::common::thread::{self, CriticalError};
 use crate::common::time;
 use crate::metrics::{WriteClock, WriteStage};
 use crate::persistence::{CommitReport, FileTxnSnapLog, LogRecords, PersistenceError};
+use crate::state::removed_files::{CHECK_INTERVAL, DataSaver};
 use crate::state::zookeeper_server::ZooKeeperServer;
 
 /// The number of requests to take from the queue at once, besides the next one.
 const TAKEN_MAX: usize = 64;
+/// Records stay in memory until they are synced, so `maxBatchSize` alone is no limit.
+const FLUSH_BYTES_MAX: usize = 32 << 20;
 /// The interval at which an idle thread checks on a snapshot that was put off.
 const SNAPSHOT_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -109,6 +112,7 @@ impl<T: Send + 'static> SyncRequestProcessor<T> {
                 next,
                 to_flush: Vec::new(),
                 to_flush_count: 0,
+                to_flush_bytes: 0,
                 last_flush_ms: time::elapsed_ms(),
                 has_given_way: false,
             };
@@ -131,6 +135,9 @@ impl<T: Send + 'static> SyncRequestProcessor<T> {
     pub fn send_all(&self, batches: impl AsRef<[LogBatch<T>]> + IntoIterator<Item = LogBatch<T>>) {
         let items = batches.as_ref().iter().map(|batch| batch.items.len()).sum();
         self.queued.fetch_add(items, Ordering::Relaxed);
+        let records = batches.as_ref().iter().filter_map(|batch| batch.records.as_ref());
+        let bytes = records.map(LogRecords::byte_count).sum();
+        self.server.stats().unlogged_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.thread.send_all(batches);
     }
 
@@ -157,6 +164,8 @@ struct SyncThread<T, N> {
     to_flush: Vec<LogBatch<T>>,
     /// The number of requests in `to_flush`.
     to_flush_count: usize,
+    /// The length of their records.
+    to_flush_bytes: usize,
     last_flush_ms: ElapsedMs,
     /// Whether this batch has already yielded to other threads.
     has_given_way: bool,
@@ -168,13 +177,21 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
         if self.server.snapshots().catch_up() {
             self.log.begin_snapshot();
         }
+        let logged = self.log_all();
+        // After a failure of the log, too, memory may have the last copy.
+        let saved = saver(&self.server).save_if_removed(&mut self.log);
+        logged?;
+        saved?;
+        log::info!("SyncRequestProcessor exited!");
+        Ok(self.log)
+    }
+
+    fn log_all(&mut self) -> Result<(), CriticalError> {
         while let Some(request) = self.next_request()? {
             self.process(request)?;
         }
         self.flush()?;
-        self.log.close()?;
-        log::info!("SyncRequestProcessor exited!");
-        Ok(self.log)
+        Ok(self.log.close()?)
     }
 
     /// The next request. Flushes the appended ones before it waits. `None` if no more will come.
@@ -206,14 +223,21 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             }
             self.flush()?;
         }
-        while self.is_snapshot_put_off {
-            match self.requests.recv_timeout(SNAPSHOT_POLL_INTERVAL) {
+        loop {
+            let interval =
+                if self.is_snapshot_put_off { SNAPSHOT_POLL_INTERVAL } else { CHECK_INTERVAL };
+            match self.requests.recv_timeout(interval) {
                 Ok(request) => return Ok(Some(request)),
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
-                Err(RecvTimeoutError::Timeout) => self.snapshot_if_due()?,
+                Err(RecvTimeoutError::Timeout) => self.on_idle()?,
             }
         }
-        Ok(self.requests.recv().ok())
+    }
+
+    fn on_idle(&mut self) -> Result<(), CriticalError> {
+        self.log.forget_applied(self.server.db().last_processed_zxid());
+        saver(&self.server).save_if_removed(&mut self.log)?;
+        if self.is_snapshot_put_off { self.snapshot_if_due() } else { Ok(()) }
     }
 
     /// How long a sync that nobody needs yet waits for further requests. A write mostly follows the move
@@ -249,9 +273,11 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             self.flush()?;
         }
         if let Some(records) = request.records.take() {
+            self.server.stats().unlogged_bytes.fetch_sub(records.byte_count(), Ordering::Relaxed);
             if let Some(before_append) = &self.before_append {
                 before_append()?;
             }
+            self.to_flush_bytes += records.byte_count();
             // The first one syncs the header of a new file.
             let busy = self.server.stages().log.begin(time::elapsed_ms());
             self.log.append_records(records)?;
@@ -267,7 +293,9 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
         self.to_flush.push(request);
         self.to_flush_count += count;
         let since_flush_ms = || time::elapsed_ms() - self.last_flush_ms;
-        if policy.should_flush(self.to_flush_count, since_flush_ms) {
+        if policy.should_flush(self.to_flush_count, since_flush_ms)
+            || self.to_flush_bytes >= FLUSH_BYTES_MAX
+        {
             self.flush()?;
         }
         Ok(())
@@ -306,12 +334,13 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             return Ok(());
         }
         self.has_given_way = false;
+        self.to_flush_bytes = 0;
         let metrics = self.server.metrics();
         let count = std::mem::take(&mut self.to_flush_count);
         metrics.sync_processor_batch_size.add(count as i64);
         let started_ns = time::elapsed_ns();
         let busy = self.server.stages().log.begin(ElapsedMs::from_ns(started_ns));
-        let report = self.log.commit()?;
+        let report = saver(&self.server).commit(&mut self.log)?;
         drop(busy);
         let flushed_ns = time::elapsed_ns();
         let (started_ms, flushed_ms) =
@@ -335,6 +364,7 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             metrics.write_times.add(stage, times_ns);
         }
         (self.next)(&mut self.to_flush);
+        self.log.forget_applied(self.server.db().last_processed_zxid());
         self.last_flush_ms = time::elapsed_ms();
         let metrics = self.server.metrics();
         metrics.sync_process_time.add(self.last_flush_ms - started_ms);
@@ -353,6 +383,10 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             self.server.stats().fsync_threshold_exceed_count().add(report.slow_syncs.into());
         }
     }
+}
+
+fn saver(server: &ZooKeeperServer) -> DataSaver<'_> {
+    DataSaver { db: server.db(), settings: &server.config().storage, metrics: server.metrics() }
 }
 
 /// A random number for spreading snapshots. It protects no secret.

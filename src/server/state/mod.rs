@@ -8,6 +8,7 @@ pub mod gauges;
 pub mod intake;
 pub mod listings;
 pub mod open_snapshot;
+pub mod removed_files;
 pub mod restore;
 pub mod server_role;
 pub mod server_stats;

@@ -5,7 +5,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicI64, AtomicUsize, Ordering};
 
 use crossbeam_utils::CachePadded;
 
@@ -32,6 +32,8 @@ pub struct ServerStats {
     recent_syncs: RecentTimes,
     sync_delay: CurrentDelay<1>,
     last_synced_zxid: AtomicI64,
+    /// The length of the records that wait for the SyncThread. It orders no other memory.
+    pub unlogged_bytes: AtomicUsize,
     start_ms: ElapsedMs,
 }
 
@@ -52,6 +54,7 @@ impl ServerStats {
             last_sync_ms: AtomicI64::new(-1),
             recent_syncs: RecentTimes::default(),
             sync_delay: CurrentDelay::default(),
+            unlogged_bytes: AtomicUsize::new(0),
             last_synced_zxid: AtomicI64::new(0),
             start_ms: time::elapsed_ms(),
         }

@@ -25,7 +25,7 @@ use crate::common::os::disk_space::DiskSpace;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread, ServerListener};
 use crate::metrics::ServerMetrics;
-use crate::persistence::{FileSnap, Pace, PersistenceError, SnapshotInfo, purge};
+use crate::persistence::{FileSnap, Pace, PersistenceError, SnapshotInfo, follow_cleanup, purge};
 
 /// The time that learners and clients get to connect before a new role writes its snapshot,
 const CATCH_UP_DELAY: Duration = Duration::from_secs(1);
@@ -293,6 +293,16 @@ impl Job {
                 *self.phase.lock() = Phase::Writing;
             }
             *self.phase.lock() = Phase::Idle;
+            self.follow_cleanup();
+        }
+    }
+
+    fn follow_cleanup(&self) {
+        let SnapshotParts { snap, log_dir, .. } = &self.parts;
+        if !self.is_cancelled.load(Ordering::Relaxed)
+            && let Err(error) = follow_cleanup(snap.disk().as_ref(), log_dir, snap.snap_dir())
+        {
+            log::warn!("Old replaced files stay: {error}");
         }
     }
 
@@ -425,9 +435,18 @@ pub fn take_snapshot(
     settings: &StorageSettings,
     metrics: &ServerMetrics,
 ) -> Result<SnapshotInfo, PersistenceError> {
-    let mut open = begin(db, snap, NamedAfter::LastZxid)?;
+    write_tree(db, snap, NamedAfter::LastZxid)?.finish(db.tree(), snap, settings, metrics)
+}
+
+/// Writes all pieces of a snapshot. No start finds it before it is finished.
+pub fn write_tree(
+    db: &ZkDatabase,
+    snap: &FileSnap,
+    named_after: NamedAfter,
+) -> Result<OpenSnapshot, PersistenceError> {
+    let mut open = begin(db, snap, named_after)?;
     while !open.write_piece(db.tree(), snap, Pace::Urgent)? {}
-    open.finish(db.tree(), snap, settings, metrics)
+    Ok(open)
 }
 
 /// Begins a snapshot, which takes the place of a paused one.

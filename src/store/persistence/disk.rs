@@ -57,6 +57,19 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Whether a file or directory of this name exists.
     fn exists(&self, path: &Path) -> bool;
 
+    /// The length of a file.
+    fn length(&self, path: &Path) -> io::Result<u64> {
+        self.open(path)?.size()
+    }
+
+    /// Whether a file is known to be missing, or shorter than `bytes`.
+    fn is_removed_or_cut(&self, path: &Path, bytes: u64) -> bool {
+        match self.length(path) {
+            Ok(length) => length < bytes,
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
+    }
+
     /// Whether the directory can be written.
     fn can_write(&self, dir: &Path) -> bool;
 
@@ -90,6 +103,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Creates a directory and its parents, durably.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
+
+    /// As `create_dir_all`, with the owner and the access rights of the directory above it.
+    fn create_subdir(&self, dir: &Path) -> io::Result<()> {
+        self.create_dir_all(dir) // Not every disk has users.
+    }
 
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
@@ -126,9 +144,9 @@ pub trait LogFile: Send {
     }
     /// As `append`, for bytes in several pieces.
     fn append_vectored(&mut self, slices: &mut [IoSlice<'_>], temporary: usize) -> io::Result<()>;
-    /// Fails if somebody else has cut or removed the file. The appended records are then gone, and
-    /// further appends would leave a hole, or end the process by SIGBUS.
-    fn check(&self) -> io::Result<()>;
+    /// False if somebody else has cut, moved or removed the file. The appended records are then
+    /// gone, and further appends would leave a hole, or end the process by SIGBUS.
+    fn is_in_place(&self) -> bool;
     /// Makes everything appended durable (`fdatasync`).
     fn sync(&mut self) -> io::Result<()>;
     /// Bytes appended so far, without the temporary ones.

@@ -146,6 +146,24 @@ pub enum PersistenceError {
     /// acknowledge anything any more.
     #[error("the transaction log is out of order after an earlier failure: {0}")]
     Poisoned(String),
+    /// A running server misses a file that its next start needs.
+    #[error("{} was removed, replaced or cut from outside", .0.display())]
+    Removed(PathBuf),
+    /// The last process missed such a file, and ended before it had saved its data again.
+    #[error(
+        "Transactions are missing: files were removed under the last server here, and it ended \
+         before it had saved its data again. It had {had}, and the files end with {found}. A member \
+         gets the rest from a leader, but elects none. If no other server has the data, stop this \
+         one and restore a backup, or remove {} to go on with the older data", mark.display()
+    )]
+    Unsaved {
+        /// The file that says so.
+        mark: PathBuf,
+        /// The last transaction that was durable.
+        had: Zxid,
+        /// The last one that recovery has found.
+        found: Zxid,
+    },
     /// There are snapshots, but none is readable.
     #[error("Not able to find valid snapshots in {}", .0.display())]
     NoValidSnapshot(PathBuf),

@@ -246,6 +246,11 @@ impl FileSnap {
         self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
         let timestamp_s = self.disk.modified_s(&path).at("stat", &path)?;
         let info = SnapshotInfo { zxid, timestamp_s, path };
+        // Of two overlapping writes, the older snapshot may end last. A start takes the newer one.
+        let newer = self.last_snapshot_info().filter(|last| last.zxid > zxid);
+        if newer.is_some_and(|newer| !self.disk.is_removed_or_cut(&newer.path, 1)) {
+            return Ok(info);
+        }
         self.last_bytes.store(bytes, Ordering::Relaxed);
         let superseded = self.last_snapshot_info.lock().replace(info.clone());
         if let Some(older) = superseded.filter(|older| older.path != info.path) {

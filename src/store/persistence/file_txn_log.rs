@@ -14,12 +14,15 @@
 //! - It makes a new file's header and directory entry durable before it writes the first record.
 //!   Java never syncs the directory, so a power failure can remove a whole file.
 //! - After a failed write or sync every later call fails.
+//! - It notices if a file is removed under it, and can write the missing records again (`removal`).
 //! - It writes a mark after the last record, in the padding that Java does not read.
 //! - A finished file gives its padding back, because the padding consists of real blocks here.
 //! - `txnLogSizeLimitInKb` counts written bytes. Java counts the padding too, and so rolls after
 //!   every commit once the limit is below `preAllocSize`.
 //!
 //! One thread (`SyncThread`) owns the log; nothing here locks.
+
+mod removal;
 
 use std::io;
 use std::path::PathBuf;
@@ -33,6 +36,8 @@ use super::log_end::BATCH_RECORDS_MAX;
 use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
 use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
 use super::log_records::{LogRecords, put_record};
+use super::loss_marks::unmark_no_log;
+use super::recent_records::RecentRecords;
 use super::sync_mark::{self, MARK_BYTES};
 use super::txn_log_iterator::TxnLogIterator;
 use crate::common::gather_buffer::GatherBuffer;
@@ -90,6 +95,13 @@ struct OpenLog {
     indexed_offset: u64,
 }
 
+/// A log that gets no more records.
+struct ClosedLog {
+    path: PathBuf,
+    bytes: u64,
+    last_zxid: Zxid,
+}
+
 /// The transaction log of one data directory.
 pub struct FileTxnLog {
     disk: Arc<dyn Disk>,
@@ -109,6 +121,14 @@ pub struct FileTxnLog {
     pub(super) last_sync_time: Duration,
     failure: Option<String>,
     index: LogIndex,
+    /// The logs before `current` that a start needs, oldest first.
+    closed: Vec<ClosedLog>,
+    /// The file that was removed or cut while it was `current`. Until it is written again, appended
+    /// records reach no file, and commits fail.
+    lost: Option<PathBuf>,
+    recent: RecentRecords,
+    /// The last transaction that has been durable.
+    pub(super) last_durable: Zxid,
 }
 
 impl FileTxnLog {
@@ -126,6 +146,10 @@ impl FileTxnLog {
             last_sync_time: Duration::ZERO,
             failure: None,
             index: LogIndex::new(),
+            closed: Vec::new(),
+            lost: None,
+            recent: RecentRecords::after(Zxid::NONE),
+            last_durable: Zxid::NONE,
         }
     }
 
@@ -156,21 +180,24 @@ impl FileTxnLog {
         self.sync_if_limit_exceeded(1)?;
         let start = self.buffer.len();
         put_record(self.buffer.tail(), self.last_zxid_seen, entry)?;
+        self.recent = RecentRecords::after(entry.zxid());
         self.appended(start, entry.zxid(), entry.zxid(), 1)
     }
 
-    /// Appends records, as [`append`](FileTxnLog::append) does.
-    pub fn append_records(&mut self, records: LogRecords) -> Result<(), PersistenceError> {
-        let LogRecords { bytes, txns, first, last, refusal } = records;
-        self.sync_if_limit_exceeded(txns)?;
-        if txns > 0 {
-            if first <= self.last_zxid_seen {
+    /// Appends records, as [`append`](FileTxnLog::append) does. Keeps them in memory until
+    /// [`forget_applied`](FileTxnLog::forget_applied).
+    pub fn append_records(&mut self, mut records: LogRecords) -> Result<(), PersistenceError> {
+        self.sync_if_limit_exceeded(records.txns)?;
+        let refusal = records.refusal.take();
+        if records.txns > 0 {
+            if records.first <= self.last_zxid_seen {
                 let last = self.last_zxid_seen;
-                return Err(PersistenceError::ZxidOrder { zxid: first, last });
+                return Err(PersistenceError::ZxidOrder { zxid: records.first, last });
             }
             let start = self.buffer.len();
-            self.buffer.append(bytes);
-            self.appended(start, first, last, txns)?;
+            self.buffer.append_copy(&records.bytes);
+            self.appended(start, records.first, records.last, records.txns)?;
+            self.recent.batches.push_back(records);
         }
         refusal.map_or(Ok(()), Err)
     }
@@ -194,20 +221,19 @@ impl FileTxnLog {
         txns: u64,
     ) -> Result<(), PersistenceError> {
         assert!(first <= last, "the records from {first} to {last} are out of order");
-        let log = match &mut self.current {
-            Some(log) => log,
-            None => {
-                let opened = self.reopen_log().map_or_else(|| self.open_log(first), Ok);
-                let opened = self.note_failure(opened)?;
-                self.current.insert(opened)
-            }
+        if self.current.is_none() && self.lost.is_none() {
+            self.begin_file(first)?;
+        }
+        self.last_zxid_seen = last;
+        let Some(log) = &mut self.current else {
+            self.buffer.clear(0);
+            return Ok(());
         };
         let offset = log.file.position() + start as u64;
         if offset >= log.indexed_offset + SPACING_BYTES {
             log.indexed_offset = offset;
             self.index.add(log.first_zxid, LogPosition { zxid: first, offset });
         }
-        self.last_zxid_seen = last;
         self.unsynced_txns += txns;
         if self.buffer.len() >= BUFFER_BYTES_MAX {
             self.flush()?;
@@ -226,6 +252,7 @@ impl FileTxnLog {
             self.roll_log()?;
             report.has_rolled = true;
         }
+        self.check_not_lost()?;
         Ok(report)
     }
 
@@ -236,13 +263,16 @@ impl FileTxnLog {
     pub fn roll_log(&mut self) -> Result<CommitReport, PersistenceError> {
         self.to_continue = None;
         let report = self.make_durable()?;
-        if let Some(log) = &self.current {
-            let checked = log.file.check().at("close", &log.path);
-            self.note_failure(checked)?;
-        }
+        self.check_current();
         if let Some(log) = self.current.take() {
+            self.closed.push(ClosedLog {
+                path: log.path.clone(),
+                bytes: log.file.position(),
+                last_zxid: self.last_zxid_seen,
+            });
             finish(log);
         }
+        self.check_not_lost()?;
         Ok(report)
     }
 
@@ -290,6 +320,7 @@ impl FileTxnLog {
             cut = cut.saturating_sub((RECORD_HEAD_BYTES + found.bytes().len() + 1) as u64);
         }
         self.index.clear();
+        self.forget_files();
         // Newest first, so that a crash in between leaves a log without a gap.
         let later: Vec<PathBuf> = entries.following_files().map(|file| file.path.clone()).collect();
         for path in later.iter().rev() {
@@ -310,6 +341,23 @@ impl FileTxnLog {
             return Ok(());
         }
         self.roll_log().map(|_| ())
+    }
+
+    fn begin_file(&mut self, first: Zxid) -> Result<(), PersistenceError> {
+        match self.reopen_log().map_or_else(|| self.open_log(first), Ok) {
+            // The directory was removed.
+            Err(PersistenceError::Io { source, .. })
+                if source.kind() == io::ErrorKind::NotFound =>
+            {
+                self.lost = Some(self.log_dir.join(make_log_name(first)));
+            }
+            opened => {
+                let opened = self.note_failure(opened)?;
+                self.closed.retain(|log| log.path != opened.path);
+                self.current = Some(opened);
+            }
+        }
+        Ok(())
     }
 
     fn reopen_log(&mut self) -> Option<OpenLog> {
@@ -350,6 +398,7 @@ impl FileTxnLog {
             file.sync().at("fdatasync", &path)?;
             self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
         }
+        unmark_no_log(self.disk.as_ref(), &self.log_dir);
         Ok(OpenLog { file, path, synced: FILE_HEADER_BYTES, first_zxid: zxid, indexed_offset: 0 })
     }
 
@@ -359,13 +408,13 @@ impl FileTxnLog {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        #[expect(clippy::expect_used, reason = "an append opens a file, and a roll flushes first")]
-        let log = self.current.as_mut().expect("buffered records have a file");
+        assert!(self.current.is_some(), "buffered records have a file");
+        self.check_current();
+        let Some(log) = &mut self.current else { return Ok(()) };
         let end = log.file.position() + self.buffer.len() as u64;
         self.buffer.tail().extend_from_slice(&sync_mark::encode(end, log.synced));
-        let written = log.file.check().and_then(|()| {
-            self.buffer.with_slices(0, |slices| log.file.append_vectored(slices, MARK_BYTES))
-        });
+        let written =
+            self.buffer.with_slices(0, |slices| log.file.append_vectored(slices, MARK_BYTES));
         let written = written.at("write", &log.path);
         self.note_failure(written)?;
         // Do not keep the memory of one huge transaction for ever.
@@ -381,6 +430,9 @@ impl FileTxnLog {
             let took = self.note_failure(synced)?;
             report.sync_time = Some(took);
             report.slow_syncs = (took > self.options.fsync_warning_threshold).into();
+        }
+        if self.unsynced_txns > 0 {
+            self.last_durable = self.last_zxid_seen;
         }
         self.unsynced_txns = 0;
         Ok(report)
@@ -431,6 +483,7 @@ impl Drop for FileTxnLog {
         // Uncommitted records were not acknowledged either, so this only tidies up.
         if self.failure.is_none()
             && let Some(log) = self.current.take()
+            && log.file.is_in_place()
         {
             finish(log);
         }

@@ -13,6 +13,7 @@
 //!   counts as nothing: a server was killed during its first start.
 //! - A start continues the newest log if earlier starts have ended before their snapshot did.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use super::log_records::LogRecords;
 use super::log_since_snapshot::LogSinceSnapshot;
+use super::loss_marks::{check_saved, unmark_unsaved};
 use super::restore_marks::check_restored;
 use super::stream_mode::StreamMode;
 use super::sync_mark;
@@ -145,13 +147,17 @@ pub struct FileTxnSnapLog {
     log_dir: PathBuf,
     snap_dir: PathBuf,
     options: SnapLogOptions,
-    txn_log: FileTxnLog,
+    pub(super) txn_log: FileTxnLog,
     snap_log: Arc<FileSnap>,
     since_snapshot: LogSinceSnapshot,
     /// Whether the files of the last process are durable. This one syncs what it writes.
     is_recovered: bool,
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
+    /// Whether recovery fails if [`check_saved`](Self::check_saved) does. A member waits for a leader.
+    pub is_unsaved_fatal: bool,
+    /// Writes the small files of a member again, such as its epochs, if they were removed.
+    pub write_side_files: Option<Box<dyn Fn() -> io::Result<()> + Send>>,
 }
 
 impl FileTxnSnapLog {
@@ -187,6 +193,8 @@ impl FileTxnSnapLog {
         Ok(FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
+            is_unsaved_fatal: true,
+            write_side_files: None,
             disk,
             log_dir,
             snap_dir,
@@ -247,6 +255,7 @@ impl FileTxnSnapLog {
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
     ) -> Result<RestoreReport, PersistenceError> {
         self.txn_log.close()?;
+        self.txn_log.forget_files();
         self.log_index().clear();
         check_restored(self.disk.as_ref(), &self.snap_dir)?;
         self.resume_replacement()?;
@@ -276,8 +285,10 @@ impl FileTxnSnapLog {
             ..RestoreReport::default()
         };
         let gaps = self.gap_check(target, loaded.trailer)?;
-        self.replay(target, sessions, listener, gaps, &mut report)?;
+        let before_epochs = self.replay(target, sessions, listener, gaps, &mut report)?;
         self.check_reached(report.highest_zxid)?;
+        self.judge_unsaved(report.highest_zxid)?;
+        self.txn_log.watch_files(&before_epochs)?;
         self.release_padding()?;
         self.since_snapshot.replayed(report.txns_loaded, report.log_bytes_loaded);
         Ok(report)
@@ -304,6 +315,23 @@ impl FileTxnSnapLog {
         Ok(())
     }
 
+    /// Fails if the last process ended while it saved its data again, and had more than `found`.
+    pub fn check_saved(&self, found: Zxid) -> Result<(), PersistenceError> {
+        check_saved(self.disk.as_ref(), &self.snap_dir, found)?;
+        check_saved(self.disk.as_ref(), &self.log_dir, found)
+    }
+
+    /// Records that nothing up to `zxid` is missing any more.
+    pub fn mark_saved(&self, zxid: Zxid) -> Result<(), PersistenceError> {
+        unmark_unsaved(self.disk.as_ref(), &self.snap_dir, zxid)?;
+        unmark_unsaved(self.disk.as_ref(), &self.log_dir, zxid)
+    }
+
+    fn judge_unsaved(&self, highest: Zxid) -> Result<(), PersistenceError> {
+        self.mark_saved(highest)?;
+        if self.is_unsaved_fatal { self.check_saved(highest) } else { Ok(()) }
+    }
+
     /// ZOOKEEPER-2325: without a snapshot this is a new server, or a file is lost.
     fn restore_without_snapshot(
         &mut self,
@@ -323,13 +351,16 @@ impl FileTxnSnapLog {
             );
             target.snapshot_loaded(Zxid(0), None);
             let gaps = self.gap_check(target, SnapshotTrailer::default())?;
-            self.replay(target, sessions, listener, gaps, &mut report)?;
+            let before_epochs = self.replay(target, sessions, listener, gaps, &mut report)?;
+            self.judge_unsaved(report.highest_zxid)?;
+            self.txn_log.watch_files(&before_epochs)?;
             return Ok(report);
         }
         let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
         if snapshots.iter().any(|file| file.zxid > Zxid(0)) {
             return Err(PersistenceError::NoValidSnapshot(self.snap_dir.clone()));
         }
+        self.judge_unsaved(Zxid(0))?;
         self.repair_empty_logs()?;
         if is_empty_trusted {
             target.snapshot_loaded(Zxid(0), None);
@@ -375,6 +406,7 @@ impl FileTxnSnapLog {
         Ok(GapCheck::new(logs, committed.collect(), has_fitted))
     }
 
+    /// Returns the first transaction of each epoch, with the one before it.
     fn replay(
         &mut self,
         target: &mut dyn RestoreTarget,
@@ -382,13 +414,17 @@ impl FileTxnSnapLog {
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
         mut gaps: GapCheck,
         report: &mut RestoreReport,
-    ) -> Result<(), PersistenceError> {
+    ) -> Result<BTreeMap<Zxid, Zxid>, PersistenceError> {
         let start = Instant::now();
+        let mut before_epochs = BTreeMap::new();
         let mut highest = target.last_processed_zxid();
         let mut entries = self.txn_log.read(highest.next())?;
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
             gaps.follow(highest, zxid, tail);
+            if zxid > highest.next() {
+                before_epochs.insert(zxid, highest);
+            }
             highest = highest.max(zxid);
             target.process_txn(entry, sessions);
             if let Some(digest) = &entry.digest {
@@ -401,6 +437,8 @@ impl FileTxnSnapLog {
             listener(ReplayedTxn { zxid, payload });
         })?;
         target.end_replay();
+        // A log that is removed just now must not pass for the end of the history.
+        self.txn_log.check_files(self.last_snapshot_info().map_or(Zxid::NONE, |it| it.zxid))?;
         gaps.finish()?;
         let is_log_synced = self.options.log.force_sync && self.rewrite_unsynced(&entries)?;
         self.repair(&entries)?;
@@ -423,7 +461,8 @@ impl FileTxnSnapLog {
             report.txns_load_time.as_millis()
         );
         self.txn_log.set_last_zxid_seen(highest);
-        self.limit_logs(highest, entries.records_end)
+        self.limit_logs(highest, entries.records_end)?;
+        Ok(before_epochs)
     }
 
     /// How long the last sync of the log took, if the disk is slow.
@@ -548,11 +587,17 @@ impl FileTxnSnapLog {
         self.txn_log.last_zxid_seen()
     }
 
-    /// Called when the logs were set aside. The next transaction follows `zxid`.
-    pub(super) fn log_replaced(&mut self, zxid: Zxid) {
+    /// Whether this process has found an empty directory, and has not got a leader's snapshot since.
+    pub fn is_new(&self) -> bool {
+        self.empty_snapshot.is_some()
+    }
+
+    /// Called when a leader's snapshot is in place. The next transaction follows `zxid`.
+    pub(super) fn log_replaced(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         self.begin_snapshot();
         self.log_index().clear();
         self.txn_log.set_last_zxid_seen(zxid);
+        self.txn_log.watch_files(&BTreeMap::new())
     }
 
     /// Removes everything after `zxid` from the logs; see [`FileTxnLog::truncate`].
@@ -593,7 +638,10 @@ impl FileTxnSnapLog {
 
     /// The next append begins a new file; see [`FileTxnLog::roll_log`].
     pub fn roll_log(&mut self) -> Result<CommitReport, PersistenceError> {
-        self.txn_log.roll_log()
+        match self.txn_log.roll_log() {
+            Err(PersistenceError::Removed(_)) => Ok(CommitReport::default()), // See `close`.
+            rolled => rolled,
+        }
     }
 
     /// The log after the last snapshot, or after the one that is being written.
@@ -609,9 +657,13 @@ impl FileTxnSnapLog {
         self.since_snapshot = LogSinceSnapshot::default();
     }
 
-    /// Writes out and closes the log; it opens again with the next append.
+    /// Writes out and closes the log; it opens again with the next append. A removed log is no error
+    /// here: the next commit or check of the files reports it.
     pub fn close(&mut self) -> Result<(), PersistenceError> {
-        self.txn_log.close()
+        match self.txn_log.close() {
+            Err(PersistenceError::Removed(_)) => Ok(()),
+            closed => closed,
+        }
     }
 }
 

@@ -57,6 +57,11 @@ impl LogRecords {
         }
         records
     }
+
+    /// Their length in the log.
+    pub fn byte_count(&self) -> usize {
+        self.bytes.len()
+    }
 }
 
 /// Appends the record of a transaction after that of `last`.

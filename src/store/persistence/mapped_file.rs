@@ -25,18 +25,16 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{Ordering, compiler_fence};
 
 use memmap2::{MmapMut, MmapOptions};
-use rustix::fs::{
-    Advice, AtFlags, FallocateFlags, StatxFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs,
-    statx,
-};
+use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs};
 use rustix::io::{Errno, pwrite, pwritev, retry_on_intr};
 
 use super::bus_error;
 use super::disk::LogFile;
+use super::file_status::FileStatus;
 use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
 use crate::common::os::disk_space::DiskSpace;
@@ -76,8 +74,9 @@ enum Method {
 #[derive(Debug)]
 pub(super) struct MappedFile {
     file: File,
-    /// Whether the file system counts names. Some, in user space, report 0 for every file.
-    counts_names: bool,
+    path: PathBuf,
+    /// `None` if the file system reports another number each time, as some in user space do.
+    inode: Option<u64>,
     method: Method,
     /// Bytes appended.
     position: u64,
@@ -110,7 +109,7 @@ impl MappedFile {
     /// reserved from the second append on.
     pub(super) fn create(path: &Path, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
-        MappedFile::new(file, pre_alloc_bytes)
+        MappedFile::new(file, path, pre_alloc_bytes)
     }
 
     /// Opens a log of ours whose records end at `end`. Refuses Java's, which has no sync mark, and
@@ -128,18 +127,20 @@ impl MappedFile {
         // The padding may be a hole, and the map needs reserved blocks.
         let allocated = end + MARK_BYTES as u64;
         file.set_len(allocated)?;
-        Ok(MappedFile { position: end, allocated, ..MappedFile::new(file, pre_alloc_bytes)? })
+        Ok(MappedFile { position: end, allocated, ..MappedFile::new(file, path, pre_alloc_bytes)? })
     }
 
-    fn new(file: File, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
+    fn new(file: File, path: &Path, pre_alloc_bytes: i64) -> io::Result<MappedFile> {
         let pre_alloc = u64::try_from(pre_alloc_bytes).unwrap_or(0);
         let method =
             if pre_alloc > 0 && writes_in_place(&file) { Method::Map } else { Method::Write };
-        let (_, counts_names) = size_and_name(&file)?;
+        let inode = file.metadata()?.ino();
+        let is_unstable = FileStatus::of(path).is_ok_and(|status| status.inode != inode);
         let (position, allocated, window, uncached_from) = (0, 0, None, 0);
         Ok(MappedFile {
             file,
-            counts_names,
+            path: path.to_owned(),
+            inode: (!is_unstable).then_some(inode),
             method,
             position,
             allocated,
@@ -298,20 +299,16 @@ impl LogFile for MappedFile {
         Ok(())
     }
 
-    fn check(&self) -> io::Result<()> {
-        let ((size, has_name), allocated) = (size_and_name(&self.file)?, self.allocated);
-        if self.counts_names && !has_name {
-            return Err(io::Error::other(
-                "the open transaction log was removed from outside. Its transactions are lost, except for those in snapshots. Never truncate or remove log.* of a running server: autopurge and zkCleanup.sh remove old files",
-            ));
+    fn is_in_place(&self) -> bool {
+        match FileStatus::of(&self.path) {
+            Ok(status) => {
+                let is_same_file = self.inode.is_none_or(|inode| inode == status.inode);
+                is_same_file && status.bytes >= self.allocated
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+            // The rights of the directory may have changed, which does not harm an open file.
+            Err(_) => (&self.file).seek(SeekFrom::End(0)).is_ok_and(|end| end >= self.allocated),
         }
-        if size >= allocated {
-            return Ok(());
-        }
-        Err(io::Error::other(format!(
-            "the open transaction log was cut from outside, from {allocated} to {size} bytes. Its transactions are lost, except for those in snapshots. Never truncate or remove log.* of a running \
-             server: autopurge and zkCleanup.sh remove old files"
-        )))
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -412,24 +409,6 @@ fn free_bytes(file: &File) -> u64 {
     space.map_or(u64::MAX, |space| space.free_bytes)
 }
 
-/// The file's length, and whether it still has a name in a directory.
-///
-/// Does not use `metadata()`, which also asks for the time of the last change. After that the file
-/// system writes the exact time of the next change to the disk with the next sync.
-fn size_and_name(file: &File) -> io::Result<(u64, bool)> {
-    let wanted = StatxFlags::SIZE | StatxFlags::NLINK;
-    match statx(file, "", AtFlags::EMPTY_PATH, wanted) {
-        Ok(stat) if StatxFlags::from_bits_retain(stat.stx_mask).contains(wanted) => {
-            Ok((stat.stx_size, stat.stx_nlink > 0))
-        }
-        // Old kernels lack the call, and some containers forbid it.
-        _ => {
-            let mut file = file;
-            Ok((file.seek(SeekFrom::End(0))?, true))
-        }
-    }
-}
-
 /// Whether a write to a reserved block needs no new block on this file system, unless a copy
 /// shares it.
 pub(super) fn writes_in_place(file: &File) -> bool {
@@ -479,7 +458,7 @@ mod tests {
             let end: &[u8] = if i == 0 { &[] } else { &[0xee; 28] };
             file.append(&[&batch, end].concat(), end.len()).unwrap();
             file.sync().unwrap();
-            file.check().unwrap();
+            assert!(file.is_in_place());
             assert_eq!(file.position() as usize, want.len() + size);
             want.extend_from_slice(&batch);
             let bytes = std::fs::read(&path).unwrap();
@@ -607,9 +586,9 @@ mod tests {
         let mut file = MappedFile::create(&path, 1 << 20).unwrap();
         file.append(&[1; 16], 0).unwrap();
         file.append(&[2; 100], 0).unwrap();
+        assert!(file.is_in_place());
         std::fs::write(&path, b"").unwrap();
-        let error = file.check().unwrap_err().to_string();
-        assert!(error.contains("cut from outside") && error.contains("to 0 bytes"), "{error}");
+        assert!(!file.is_in_place());
     }
 
     #[test]
@@ -618,16 +597,13 @@ mod tests {
         let path = dir.path().join("f");
         let mut file = MappedFile::create(&path, 1 << 20).unwrap();
         file.append(&[1; 16], 0).unwrap();
-        // A renamed file still has a name, and so has one with a second name.
         let other = dir.path().join("g");
         std::fs::hard_link(&path, &other).unwrap();
+        assert!(file.is_in_place());
         std::fs::remove_file(&path).unwrap();
-        file.check().unwrap();
-        std::fs::remove_file(&other).unwrap();
-        let error = file.check().unwrap_err().to_string();
-        assert!(error.contains("removed from outside"), "{error}");
-        file.counts_names = false;
-        file.check().unwrap();
+        assert!(!file.is_in_place(), "no start finds it under its second name");
+        std::fs::copy(&other, &path).unwrap();
+        assert!(!file.is_in_place(), "a copy gets no further records");
     }
 
     #[test]

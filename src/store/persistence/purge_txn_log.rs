@@ -18,7 +18,7 @@ use super::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, log_files_from, sort_data_dir,
 };
 use super::file_snap::FileSnap;
-use super::replaced_sets::replaced_sets;
+use super::replaced_sets::{removable_sets, remove_empty_sets};
 use super::stream_mode::StreamMode;
 
 /// The lowest number of snapshots to keep.
@@ -62,12 +62,7 @@ pub fn purge_with(
         .find_n_verified_snapshots(count)?;
     let _lock = disk.lock_dir(snap_dir).at("lock", snap_dir)?;
     find_purgeable(disk, log_dir, snap_dir, &snapshots, count)?.into_iter().for_each(remove);
-    // `replaced` itself stays, because it tells the doctor that a leader has sent a snapshot.
-    for set in replaced_sets(disk.as_ref(), log_dir, snap_dir)?.iter().rev().skip(1) {
-        disk.remove_if_empty(&log_dir.join(set));
-        disk.remove_if_empty(&snap_dir.join(set));
-    }
-    Ok(())
+    remove_empty_sets(disk.as_ref(), log_dir, snap_dir)
 }
 
 /// The files that `snapshots`, newest first, do not need. None if one of these is gone.
@@ -93,7 +88,7 @@ fn find_purgeable(
     // Java leaves replaced files in place, where a purge removes them at the same time.
     let mut replaced = Vec::new();
     let mut kept = Vec::from_iter(snapshots.iter().map(|file| file.zxid));
-    for set in replaced_sets(disk.as_ref(), log_dir, snap_dir)?.iter().rev() {
+    for set in removable_sets(disk.as_ref(), log_dir, snap_dir)?.iter().rev() {
         let logs = sort_data_dir(disk.as_ref(), &log_dir.join(set), LOG_FILE_PREFIX)?;
         let snapshots = sort_data_dir(disk.as_ref(), &snap_dir.join(set), SNAPSHOT_FILE_PREFIX)?;
         let newest = logs.iter().chain(&snapshots).map(|file| file.zxid).max();

@@ -15,6 +15,7 @@ use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
 use rustix::io::{Errno, pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
+use super::file_status::FileStatus;
 use super::mapped_file::MappedFile;
 use super::padding;
 use crate::common::os::atomic_file::sync_dir;
@@ -81,6 +82,18 @@ fn mode_like(model: &Metadata, group: u32) -> u32 {
     if group == model.gid() { mode } else { mode & (0o707 | mode << 3) }
 }
 
+/// Replaces another user's log with a copy of its first `bytes`, durably. Java starts without the
+/// right to write old logs.
+fn own_copy(path: &Path, bytes: u64) -> io::Result<File> {
+    let temporary = path.with_file_name("cutting.tmp");
+    let mut copy = File::create(&temporary)?;
+    io::copy(&mut io::Read::take(File::open(path)?, bytes), &mut copy)?;
+    copy.sync_all()?;
+    fs::rename(&temporary, path)?;
+    sync_dir(path.parent().unwrap_or(Path::new("")))?;
+    Ok(copy)
+}
+
 impl Disk for RealDisk {
     fn create_log(&self, path: &Path, pre_alloc_bytes: i64) -> io::Result<Box<dyn LogFile>> {
         Ok(Box::new(MappedFile::create(path, pre_alloc_bytes)?))
@@ -128,13 +141,20 @@ impl Disk for RealDisk {
         path.exists()
     }
 
+    fn length(&self, path: &Path) -> io::Result<u64> {
+        Ok(FileStatus::of(path)?.bytes)
+    }
+
     fn can_write(&self, dir: &Path) -> bool {
         access(dir, Access::WRITE_OK).is_ok()
     }
 
     fn cut_log(&self, path: &Path, bytes: u64, end: &[u8]) -> io::Result<()> {
-        let file = OpenOptions::new().write(true).open(path)?;
-        let modified = file.metadata()?.modified()?;
+        let modified = fs::metadata(path)?.modified()?;
+        let file = match OpenOptions::new().write(true).open(path) {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => own_copy(path, bytes)?,
+            opened => opened?,
+        };
         file.set_len(bytes)?;
         // A power failure must not leave the new end before the old records, which looks like damage.
         file.sync_data()?;
@@ -198,6 +218,18 @@ impl Disk for RealDisk {
                 sync_dir(parent)?;
             }
         }
+        Ok(())
+    }
+
+    fn create_subdir(&self, dir: &Path) -> io::Result<()> {
+        let Some(parent) = dir.parent().filter(|_| !dir.is_dir()) else { return Ok(()) };
+        self.create_dir_all(dir)?;
+        let model = fs::metadata(parent)?;
+        let flags = (OFlags::NOFOLLOW | OFlags::DIRECTORY).bits() as i32;
+        let made = OpenOptions::new().read(true).custom_flags(flags).open(dir)?;
+        // Only root may give a folder away, and shares refuse both calls.
+        let _ = fchown(&made, Some(model.uid()), Some(model.gid()));
+        let _ = made.set_permissions(Permissions::from_mode(model.mode() | 0o700));
         Ok(())
     }
 

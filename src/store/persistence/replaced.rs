@@ -1,7 +1,10 @@
 //! Replaces a learner's files with its leader's history (`ZKDatabase.truncateLog`).
 //!
+//! A leader's snapshot is nearly always newer than all files. It then joins them, as in Java, and
+//! the operator's cleanup removes the old ones. The rest of this text is about the other cases.
+//!
 //! Nothing is deleted. Old files move into the [folder `replaced`](mod@super::replaced_sets) beside them,
-//! where recovery does not look. (After a snapshot from the leader, Java leaves old files in place.)
+//! where recovery does not look. (Java leaves them in place, and replays them over the snapshot.)
 //! A cut of the log copies the transactions after the cut into logs of their own in that folder.
 //!
 //! A snapshot that replaces everything is first written into the folder `replacing`, where recovery
@@ -12,7 +15,7 @@
 //! may have acknowledged transactions. Then its history stays, and the plan is dropped.
 //!
 //! That program does not know the plan, so the order of the moves matters:
-//! 1. The new snapshot. It is nearly always newer than the old history. Then this one rename is the
+//! 1. The new snapshot. If it is newer than the old history, this one rename is the
 //!    whole change, because recovery begins with the newest snapshot and skips older logs.
 //! 2. The old snapshots, newest first. As long as one of them is newer than the new snapshot,
 //!    recovery finds the old history.
@@ -22,9 +25,6 @@
 //! votes with it. One case remains: if the leader's snapshot is older than the end of the old log,
 //! and another program starts between 2 and 3, it replays that end over the snapshot. That gives
 //! the old history again, unless the leader's history differs from it before that end as well.
-//!
-//! A server that has started with an empty disk has nothing to keep. It writes the snapshot straight
-//! to its place, as Java does, which saves about ten fsyncs.
 //!
 //! A [purge](super::purge_txn_log) is kept out by the lock of the snapshots' directory. Java's
 //! `zkCleanup.sh` takes no lock, so a listed file may still be gone when its turn comes.
@@ -48,7 +48,10 @@ use super::file_names::{
 use super::file_snap::FileSnap;
 use super::file_txn_log::{FileTxnLog, TxnLogOptions};
 use super::file_txn_snap_log::FileTxnSnapLog;
-use super::replaced_sets::{REPLACED_DIR, free_name, next_set_number};
+use super::loss_marks::mark_no_log;
+use super::replaced_sets::{
+    REPLACED_DIR, free_name, next_set_number, prepare_folder, prepare_replaced, rename_if_foreign,
+};
 use crate::proto::Zxid;
 
 /// The folder of a snapshot that has not taken its place yet.
@@ -73,6 +76,7 @@ impl FileTxnSnapLog {
     pub fn truncate_history(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         let _lock = self.disk().lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         self.check_reaches(zxid)?;
+        self.rename_foreign_folders()?;
         self.keep_log_after(zxid)?;
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
@@ -100,7 +104,7 @@ impl FileTxnSnapLog {
             if source.as_deref() != entries.current_path() {
                 source = entries.current_path().map(Path::to_owned);
                 copy.close()?;
-                disk.create_dir_all(&folder).at("create", &folder)?;
+                prepare_folder(disk.as_ref(), &folder)?;
                 let path = folder.join(make_log_name(last));
                 log::info!("Keeping the transactions that are cut off in {}", path.display());
                 if disk.exists(&path) {
@@ -137,25 +141,44 @@ impl FileTxnSnapLog {
         }
     }
 
-    /// Whether the files are still those of the empty database that this process has created. A
-    /// replacement then takes effect as soon as it is written.
-    pub fn has_nothing_to_replace(&mut self) -> Result<bool, PersistenceError> {
+    /// Renames them in both directories at once, so that the logs and snapshots of a set stay together.
+    fn rename_foreign_folders(&self) -> Result<(), PersistenceError> {
+        rename_if_foreign(self.disk().as_ref(), &self.data_log_dir().join(REPLACED_DIR))?;
+        rename_if_foreign(self.disk().as_ref(), &self.snap_dir().join(REPLACED_DIR))
+    }
+
+    /// Whether a start would read nothing but a snapshot of `zxid`. Such a snapshot needs no
+    /// replacement: write it in place, and call [`continue_after`](Self::continue_after).
+    pub fn is_superseded_by(&self, zxid: Zxid) -> Result<bool, PersistenceError> {
         let disk = self.disk().as_ref();
         let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
         let snapshots = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
-        self.empty_snapshot
-            .take_if(|empty| logs.iter().chain(&snapshots).any(|it| it.path != *empty));
-        Ok(self.empty_snapshot.is_some())
+        let mut files = logs.iter().chain(&snapshots);
+        Ok(self.last_zxid_seen() <= zxid && files.all(|file| file.zxid <= zxid))
+    }
+
+    /// Lets the log go on after a leader's snapshot that was written in place.
+    pub fn continue_after(&mut self, snapshot: Zxid) -> Result<(), PersistenceError> {
+        self.close()?;
+        if let Some(empty) = self.empty_snapshot.take()
+            && self.last_zxid_seen() == Zxid(0)
+            && snapshot > Zxid(0)
+        {
+            // Needs no sync: if the empty snapshot comes back, recovery still takes the newer one.
+            let disk = self.disk().as_ref();
+            unless_purged(disk, &empty, disk.remove(&empty)).at("remove", &empty)?;
+        }
+        mark_no_log(self.disk().as_ref(), self.data_log_dir())?;
+        self.log_replaced(snapshot)
     }
 
     /// The place for the snapshot that will replace all logs and snapshots.
     pub fn begin_replacement(&mut self) -> Result<FileSnap, PersistenceError> {
         self.close()?;
-        let (disk, folder) = (Arc::clone(self.disk()), self.snap_dir().join(REPLACING_DIR));
-        if self.has_nothing_to_replace()? {
-            return Ok(FileSnap::new(disk, self.snap_dir().to_owned(), self.snap_log().mode()));
-        }
-        disk.create_dir_all(&folder).at("create", &folder)?;
+        self.rename_foreign_folders()?;
+        let disk = Arc::clone(self.disk());
+        let folder = self.snap_dir().join(REPLACING_DIR);
+        prepare_folder(disk.as_ref(), &folder)?;
         for left in disk.list(&folder).at("list", &folder)? {
             let path = folder.join(left);
             disk.remove(&path).at("remove", &path)?;
@@ -167,25 +190,9 @@ impl FileTxnSnapLog {
     /// durably. The log goes on after it.
     pub fn finish_replacement(&mut self) -> Result<(), PersistenceError> {
         self.close()?;
-        if let Some(empty) = self.empty_snapshot.take() {
-            return self.replace_empty(&empty);
-        }
+        self.empty_snapshot = None;
         self.write_plan()?;
         self.resume_replacement()
-    }
-
-    /// Needs no sync: if the empty snapshot comes back, recovery still takes the newer one.
-    fn replace_empty(&mut self, empty: &Path) -> Result<(), PersistenceError> {
-        let disk = self.disk().as_ref();
-        let newest = sort_data_dir(disk, self.snap_dir(), SNAPSHOT_FILE_PREFIX)?.pop();
-        let Some(ZxidFile { zxid, path }) = newest else {
-            return Err(PersistenceError::NoValidSnapshot(self.snap_dir().to_owned()));
-        };
-        if path != empty {
-            unless_purged(disk, empty, disk.remove(empty)).at("remove", empty)?;
-        }
-        self.log_replaced(zxid);
-        self.snap_log().adopt(zxid, path)
     }
 
     /// Lists the files that the new snapshot replaces, durably.
@@ -275,9 +282,10 @@ impl FileTxnSnapLog {
         let old = snapshots.into_iter().rev().filter(|file| file.path != to);
         set_aside(disk, self.snap_dir(), old)?;
         let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
+        mark_no_log(disk, self.data_log_dir())?;
         set_aside(disk, self.data_log_dir(), logs.into_iter().rev())?;
         remove_plan(disk, &folder)?;
-        self.log_replaced(zxid);
+        self.log_replaced(zxid)?;
         self.snap_log().adopt(zxid, to)
     }
 
@@ -364,8 +372,7 @@ fn keep_same_name(disk: &dyn Disk, dir: &Path, path: &Path) -> Result<(), Persis
     if !disk.exists(path) {
         return Ok(());
     }
-    let folder = dir.join(REPLACED_DIR);
-    disk.create_dir_all(&folder).at("create", &folder)?;
+    let folder = prepare_replaced(disk, dir)?;
     let to = folder.join(path.file_name().unwrap_or_default());
     if let Err(error) = disk.hard_link(path, &to) {
         // The file system has no hard links.
@@ -391,7 +398,7 @@ fn move_files(
     files: &[ZxidFile],
 ) -> Result<(), PersistenceError> {
     let Some(first) = files.first() else { return Ok(()) };
-    disk.create_dir_all(folder).at("create", folder)?;
+    prepare_folder(disk, folder)?;
     let (first, more) = (first.path.display(), files.len() - 1);
     log::info!("Setting {first} and {more} more files aside in {}", folder.display());
     for ZxidFile { path, .. } in files {
@@ -498,7 +505,7 @@ mod tests {
     fn a_snapshot_from_the_leader_takes_the_place_of_everything() {
         let (disk, mut store) = database(&[3]);
         replace(&mut store, 20).unwrap();
-        assert_eq!(names(&disk, "/data/version-2"), ["snapshot.14"]);
+        assert_eq!(names(&disk, "/data/version-2"), ["awaitsFirstTxn", "snapshot.14"]);
         let aside = ["log.1", "log.6", "snapshot.0", "snapshot.3"];
         assert_eq!(names(&disk, "/data/version-2/replaced"), aside);
         assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
@@ -506,17 +513,23 @@ mod tests {
         assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.14"]);
     }
 
+    fn write_in_place(store: &mut FileTxnSnapLog, zxid: i64) -> Result<(), PersistenceError> {
+        let tree = FakeTree::with(1..=zxid);
+        store.save(Zxid(zxid), &Sessions::new(), &mut FakeSource::new(&tree))?;
+        store.continue_after(Zxid(zxid))
+    }
+
     #[test]
-    fn only_the_first_snapshot_on_an_empty_disk_needs_no_plan() {
-        let disk = SimDisk::default();
-        let mut store = open(&disk);
-        store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
-        replace(&mut store, 20).unwrap();
-        assert!(!disk.exists(&store.snap_dir().join(REPLACING_DIR)));
-        assert_eq!(names(&disk, "/data/version-2"), ["snapshot.14"]);
-        assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
-        replace(&mut store, 30).unwrap();
-        assert_eq!(names(&disk, "/data/version-2/replaced"), ["snapshot.14"]);
+    fn a_snapshot_that_is_newer_than_all_files_joins_them() {
+        let (disk, mut store) = database(&[3]);
+        assert!(!store.is_superseded_by(Zxid(8)).unwrap());
+        assert!(store.is_superseded_by(Zxid(9)).unwrap());
+        write_in_place(&mut store, 20).unwrap();
+        store.append(&entry(21)).unwrap();
+        store.commit().unwrap();
+        let all = ["log.1", "log.15", "log.6", "snapshot.0", "snapshot.14", "snapshot.3"];
+        assert_eq!(names(&disk, "/data/version-2"), all);
+        assert_eq!(recover(&disk).unwrap(), (1..=21).collect::<Vec<_>>());
     }
 
     #[test]
@@ -526,7 +539,7 @@ mod tests {
             let mut store = open(&disk);
             store.restore(&mut tree, &mut Sessions::new(), &mut |_| {}).unwrap();
             disk.fail_at(disk.calls() + call);
-            if replace(&mut store, 20).is_ok() {
+            if write_in_place(&mut store, 20).is_ok() {
                 return assert!(call > 0);
             }
             store.restore(&mut tree, &mut Sessions::new(), &mut |_| {}).unwrap();

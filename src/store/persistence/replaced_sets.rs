@@ -2,9 +2,14 @@
 //!
 //! Logs are of no use without their snapshot, and those of two histories must not be mixed. So the
 //! files of each replacement are a set. The newest set is in the folder itself, and the earlier ones
-//! are in its subfolders `1`, `2` and so on. Only a purge deletes a set, and then all of it.
+//! are in its subfolders `1`, `2` and so on. A purge deletes old sets, and so does the server
+//! [after a cleanup job](super::replaced_cleanup).
+//!
+//! As with Java, the right to write to `version-2` is enough. A folder that another user has left is
+//! renamed to `replaced.1` or the like, where its sets are still found.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::disk::Disk;
@@ -20,9 +25,70 @@ pub fn replaced_sets(
     log_dir: &Path,
     snap_dir: &Path,
 ) -> Result<Vec<PathBuf>, PersistenceError> {
-    let numbers = set_numbers(disk, log_dir, snap_dir)?.into_iter();
-    let earlier = numbers.map(|number| Path::new(REPLACED_DIR).join(number.to_string()));
-    Ok(earlier.chain([REPLACED_DIR.into()]).collect())
+    let renamed = numbers_in(disk, [log_dir, snap_dir], &format!("{REPLACED_DIR}."))?;
+    let renamed = renamed.into_iter().map(|number| format!("{REPLACED_DIR}.{number}"));
+    let mut sets = Vec::new();
+    for folder in renamed.chain([REPLACED_DIR.to_owned()]).map(PathBuf::from) {
+        let numbers = numbers_in(disk, [&log_dir.join(&folder), &snap_dir.join(&folder)], "")?;
+        sets.extend(numbers.into_iter().map(|number| folder.join(number.to_string())));
+        sets.push(folder);
+    }
+    Ok(sets)
+}
+
+/// The sets whose files this user can remove.
+pub(super) fn removable_sets(
+    disk: &dyn Disk,
+    log_dir: &Path,
+    snap_dir: &Path,
+) -> Result<Vec<PathBuf>, PersistenceError> {
+    let is_foreign = |folder: PathBuf| disk.exists(&folder) && !disk.can_write(&folder);
+    let mut sets = replaced_sets(disk, log_dir, snap_dir)?;
+    sets.retain(|set| !is_foreign(log_dir.join(set)) && !is_foreign(snap_dir.join(set)));
+    Ok(sets)
+}
+
+/// The folder `replaced` of `dir`, ready for new files.
+pub(super) fn prepare_replaced(disk: &dyn Disk, dir: &Path) -> Result<PathBuf, PersistenceError> {
+    let folder = dir.join(REPLACED_DIR);
+    prepare_folder(disk, &folder)?;
+    Ok(folder)
+}
+
+/// Makes `folder` one that this user can write.
+pub(super) fn prepare_folder(disk: &dyn Disk, folder: &Path) -> Result<(), PersistenceError> {
+    rename_if_foreign(disk, folder)?;
+    disk.create_subdir(folder).at("create", folder)
+}
+
+/// A rename within a directory needs no right to the folder itself.
+pub(super) fn rename_if_foreign(disk: &dyn Disk, folder: &Path) -> Result<(), PersistenceError> {
+    if !disk.exists(folder) || disk.can_write(folder) {
+        return Ok(());
+    }
+    disk.remove_if_empty(folder);
+    if disk.exists(folder) {
+        let to = free_name(disk, folder);
+        log::warn!("{} cannot be written. Renaming it to {}", folder.display(), to.display());
+        disk.rename(folder, &to).at("rename", folder)?;
+    }
+    Ok(())
+}
+
+/// Removes the folders of the sets that have no files any more.
+pub(super) fn remove_empty_sets(
+    disk: &dyn Disk,
+    log_dir: &Path,
+    snap_dir: &Path,
+) -> Result<(), PersistenceError> {
+    let mut sets = replaced_sets(disk, log_dir, snap_dir)?;
+    // `replaced` itself stays, because it tells the doctor that a leader has sent a snapshot.
+    sets.pop();
+    for set in sets {
+        disk.remove_if_empty(&log_dir.join(&set));
+        disk.remove_if_empty(&snap_dir.join(&set));
+    }
+    Ok(())
 }
 
 /// The number that the newest set gets when another one comes.
@@ -31,20 +97,25 @@ pub(super) fn next_set_number(
     log_dir: &Path,
     snap_dir: &Path,
 ) -> Result<u64, PersistenceError> {
-    Ok(set_numbers(disk, log_dir, snap_dir)?.last().map_or(1, |last| last.saturating_add(1)))
+    let numbers =
+        numbers_in(disk, [&log_dir.join(REPLACED_DIR), &snap_dir.join(REPLACED_DIR)], "")?;
+    Ok(numbers.last().map_or(1, |last| last.saturating_add(1)))
 }
 
-fn set_numbers(
+/// The numbers that follow `prefix` in the names of these folders' entries.
+fn numbers_in(
     disk: &dyn Disk,
-    log_dir: &Path,
-    snap_dir: &Path,
+    folders: [&Path; 2],
+    prefix: &str,
 ) -> Result<BTreeSet<u64>, PersistenceError> {
     let mut numbers = BTreeSet::new();
-    for folder in [log_dir, snap_dir].map(|dir| dir.join(REPLACED_DIR)) {
-        if disk.exists(&folder) {
-            let names = disk.list_with_dirs(&folder).at("list", &folder)?;
-            numbers.extend(names.iter().filter_map(|name| name.parse::<u64>().ok()));
-        }
+    for folder in folders.into_iter().filter(|folder| disk.exists(folder)) {
+        let names = match disk.list_with_dirs(folder) {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => continue,
+            listed => listed.at("list", folder)?,
+        };
+        let number_of = |name: &String| name.strip_prefix(prefix)?.parse::<u64>().ok();
+        numbers.extend(names.iter().filter_map(number_of));
     }
     Ok(numbers)
 }

@@ -15,7 +15,8 @@ use super::error::{AtPath, PersistenceError};
 use crate::proto::Zxid;
 
 const RESTORING_FILE: &str = "restoring";
-const RESTORED_AT_FILE: &str = "restoredAt";
+/// The mark that stays.
+pub const RESTORED_AT_FILE: &str = "restoredAt";
 
 /// Marks a directory before anything else is written there. Durable.
 pub fn begin_restore(disk: &dyn Disk, snap_dir: &Path) -> Result<(), PersistenceError> {

@@ -347,8 +347,8 @@ impl LogFile for SimWriter {
         Ok(())
     }
 
-    fn check(&self) -> io::Result<()> {
-        Ok(())
+    fn is_in_place(&self) -> bool {
+        self.disk.0.lock().names.values().any(|id| *id == self.id)
     }
 
     fn sync(&mut self) -> io::Result<()> {

@@ -193,7 +193,7 @@ impl Disk for TrialDisk {
             return Err(ErrorKind::NotFound.into());
         };
         if !self.base.can_write(&source) {
-            return Err(ErrorKind::PermissionDenied.into());
+            self.check_directory(path)?; // A start cuts a copy.
         }
         let file = TrialFile::Base { path: source, gap, cut: Some((bytes, end.to_vec())) };
         self.note(TrialChange::Cut(path.to_owned(), bytes), [(path.to_owned(), Some(file))]);

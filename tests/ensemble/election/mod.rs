@@ -5,6 +5,7 @@
 mod empty_voters;
 mod hostile;
 mod java;
+mod lost_logs;
 mod moves;
 mod ours;
 pub mod raw;
@@ -147,6 +148,7 @@ impl TestPeer {
 
     pub fn history(&self) -> ElectionStart {
         let own = OwnHistory {
+            has_lost_logs: false,
             learner_type: self.membership().learner_type(),
             last_logged_zxid: Zxid(self.zxid.load(Ordering::SeqCst)),
             current_epoch: Epoch(self.epoch.load(Ordering::SeqCst)),
@@ -236,7 +238,7 @@ impl Node {
         let (election, history) = (Arc::clone(&self.election), self.peer.history());
         std::thread::spawn(move || {
             // Nobody may be waiting any more.
-            let _ = sender.send(election.look_for_leader(history));
+            let _ = sender.send(election.look_for_leader(history, &mut || {}));
         });
         Outcome(receiver)
     }

@@ -215,7 +215,7 @@ fn a_shutdown_leaks_no_thread() {
     assert_eq!(names(), Vec::<String>::new());
     outcome.wait();
     nodes[0].election.shutdown();
-    assert_eq!(nodes[0].election.look_for_leader(nodes[0].peer.history()), None);
+    assert_eq!(nodes[0].election.look_for_leader(nodes[0].peer.history(), &mut || {}), None);
 }
 
 #[test]

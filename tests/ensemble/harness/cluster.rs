@@ -6,9 +6,8 @@
 
 use std::fs::{self, File};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
@@ -16,10 +15,7 @@ use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
-use zabkeeper::persistence::real_disk::RealDisk;
-use zabkeeper::persistence::{FileTxnSnapLog, Sessions, SnapLogOptions};
 use zabkeeper::proto::Zxid;
-use zabkeeper::tree::{DataTree, TreeOptions};
 
 use crate::harness::netns::{Host, Hosts};
 use crate::harness::proxy::{Link, LinkState};
@@ -169,6 +165,8 @@ pub struct Node {
     target: Target,
     /// Set if it is not the usual server of its kind.
     release: Option<Release>,
+    /// A command that runs the server in its own process, from the next start on.
+    pub wrapper: Vec<&'static str>,
     is_observer: bool,
     client_port: u16,
     quorum_port: u16,
@@ -213,6 +211,7 @@ impl Cluster {
                     id,
                     target,
                     release: None,
+                    wrapper: Vec::new(),
                     is_observer,
                     client_port,
                     quorum_port,
@@ -609,6 +608,11 @@ impl Node {
         self.data_dir.join("version-2")
     }
 
+    /// The directory of the transaction logs.
+    pub fn txn_log_dir(&self) -> PathBuf {
+        self.log_dir.as_ref().unwrap_or(&self.data_dir).join("version-2")
+    }
+
     /// Its zoo.cfg.
     pub fn conf_path(&self) -> PathBuf {
         self.dir.join("zoo.cfg")
@@ -632,6 +636,11 @@ impl Node {
             Some(release) => release.command(&self.conf_path(), &properties),
             None => self.target.command(&self.conf_path(), &properties),
         };
+        if let Some((program, options)) = self.wrapper.split_first() {
+            let mut wrapped = std::process::Command::new(program);
+            wrapped.args(options).arg(command.get_program()).args(command.get_args());
+            command = wrapped;
+        }
         if let Some(host) = &self.host {
             command = host.enter(&command);
         }
@@ -812,73 +821,13 @@ impl Node {
     pub fn epoch(&self, file: &str) -> Option<i64> {
         fs::read_to_string(self.version_dir().join(file)).ok()?.trim().parse().ok()
     }
-
-    /// The tree that a start with a copy of the directory would restore. Also works for running and
-    /// killed servers.
-    pub fn restored(&self) -> Restored {
-        self.restored_up_to(None)
-    }
-
-    /// The same, without what the copy has after this transaction.
-    pub fn restored_up_to(&self, last: Option<Zxid>) -> Restored {
-        let copy = TempDir::with_prefix("zabkeeper-restored-").unwrap();
-        copy_files(&self.version_dir(), &copy.path().join("version-2"));
-        if let Some(dir) = &self.log_dir {
-            copy_files(&dir.join("version-2"), &copy.path().join("version-2"));
-        }
-        let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
-        let mut snap_log =
-            FileTxnSnapLog::new(Arc::new(RealDisk), copy.path(), copy.path(), options).unwrap();
-        if let Some(last) = last {
-            snap_log.truncate_history(last).unwrap_or_else(|error| panic!("{}: {error}", self.id));
-        }
-        let mut tree =
-            DataTree::new(TreeOptions { digest_enabled: true, ..TreeOptions::default() });
-        let mut sessions = Sessions::new();
-        snap_log
-            .restore(&mut tree, &mut sessions, &mut |_| {})
-            .unwrap_or_else(|error| panic!("{}: {error}", self.id));
-        Restored {
-            zxid: tree.last_processed_zxid(),
-            digest: tree.tree_digest(),
-            nodes: tree.node_count(),
-            sessions: sessions.len(),
-            tree,
-        }
-    }
 }
 
-/// The content of a data directory.
-pub struct Restored {
-    /// The last transaction.
-    pub zxid: Zxid,
-    /// The digest of the tree, as transactions carry it.
-    pub digest: u64,
-    /// The number of nodes.
-    pub nodes: usize,
-    /// The number of sessions.
-    pub sessions: usize,
-    /// The tree.
-    pub tree: DataTree,
-}
-
-/// A port that nobody else is given as long as it is among these.
 fn claim(ports: &mut Vec<Port>) -> u16 {
     let port = Port::claim().unwrap();
     let number = port.number();
     ports.push(port);
     number
-}
-
-fn copy_files(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        if entry.file_type().unwrap().is_file() {
-            // A log that is being written may vanish or grow; a sparse copy is not needed.
-            let _ = fs::copy(entry.path(), to.join(entry.file_name()));
-        }
-    }
 }
 
 impl Drop for Node {

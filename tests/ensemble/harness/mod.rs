@@ -10,6 +10,7 @@ pub mod netns;
 pub mod proxy;
 pub mod release;
 pub mod replacement;
+pub mod restored;
 pub mod scenarios;
 pub mod self_test;
 pub mod steady;

@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::proto::messages::{CreateRequest, ReconfigRequest};
 use zabkeeper::proto::{Acl, Code, CreateMode, OpCode, Zxid};
 
 use crate::harness::cluster::{Cluster, Node};
+use crate::support::outcome::Outcome;
 use crate::support::server::Target;
 
 /// Creates a persistent node.
@@ -219,4 +221,36 @@ pub fn retry<T>(
         let mut client = cluster.node(ids[attempt % ids.len()]).try_client(20_000).ok()?;
         request(&mut client).ok()
     })
+}
+
+/// Runs an operator's command in a directory, and returns its output.
+pub fn shell(dir: &Path, line: &str) -> String {
+    Outcome::of(Command::new("sh").args(["-c", line]).current_dir(dir)).done()
+}
+
+/// Creates `parent` with so many children.
+pub fn create_children(client: &mut ZooKeeper, parent: &str, count: usize) {
+    create(client, parent, b"");
+    (0..count).for_each(|n| create(client, &format!("{parent}/{n}"), b"x"));
+}
+
+/// Asks each server for the children of `parent`.
+pub fn assert_children(cluster: &Cluster, parent: &str, count: usize) {
+    for id in cluster.ids() {
+        let found = retry(cluster, &[id], |client| match client.exists(parent, false)? {
+            Some(stat) => Ok(stat.num_children as usize),
+            None => Ok(0),
+        });
+        assert_eq!(found, count, "{parent} at server {id}\n{}", cluster.report());
+    }
+}
+
+/// Kills all servers at once, and starts these in their place.
+pub fn kill_all_and_start(cluster: &mut Cluster, target: Target) {
+    cluster.ids().for_each(|id| cluster.node(id).strike());
+    for id in cluster.ids() {
+        cluster.node_mut(id).await_end();
+        cluster.node_mut(id).set_target(target);
+    }
+    cluster.start_all();
 }

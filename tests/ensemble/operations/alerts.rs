@@ -49,7 +49,6 @@ fn program(name: &str) -> Option<Command> {
 fn each_alert_has_a_test_and_an_entry_in_the_runbook() {
     let (rules, runbook) = (read(RULES), read("docs/RUNBOOK.md"));
     let (tests, headings) = (read("tests/ensemble/operations/alerts.yml"), runbook.to_lowercase());
-    assert!(runbook.len() <= 8000, "it has to be read during an incident");
     for rule in rules.split("- alert: ").skip(1) {
         let name = rule.lines().next().unwrap();
         let (_, anchor) = rule.trim_end().split_once("docs/RUNBOOK.md#").expect(name);

@@ -155,6 +155,18 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="ZooKeeperDigestMismatch", instance="a"}', value: 1}
+  - name: removed files
+    interval: 1m
+    input_series:
+      - {series: 'removed_files_count{instance="a"}', values: 0x4 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperFilesRemoved", instance="a"}', value: 1}
   - name: a backup that stops, and one that runs
     interval: 1m
     input_series:

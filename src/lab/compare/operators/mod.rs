@@ -32,7 +32,16 @@ pub struct Subject {
 /// The explanations for lines of only one side: entries of the list of deliberate differences
 /// ([`TABLE`](crate::compare::verdict::deliberate::TABLE)), and the texts that their lines contain.
 const EXPLAINED: &[(&str, &[&str])] = &[
-    ("own-metrics", &["sequence_numbers_near_end", "tree_differences", "op_count_", "ttl_node_"]),
+    (
+        "own-metrics",
+        &[
+            "removed_files_count",
+            "sequence_numbers_near_end",
+            "tree_differences",
+            "op_count_",
+            "ttl_node_",
+        ],
+    ),
     (
         "own-families",
         &[

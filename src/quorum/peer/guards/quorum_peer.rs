@@ -58,7 +58,11 @@ impl QuorumPeer {
     /// Tells the operator why a voter without data waits, or that it no longer does.
     pub(crate) fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {
         let text = awaited.map(|why| {
-            format!("Server {empty} has no data, and does not count for a quorum, because {why}")
+            let has_lost_logs = empty == self.my_id() && self.epochs().has_lost_logs();
+            let lacked = if has_lost_logs { "logs" } else { "data" };
+            format!(
+                "Server {empty} has no {lacked}, and does not count for a quorum, because {why}"
+            )
         });
         self.server_slot().set_notice(text.inspect(|text| crate::client_line!(Warn, "{text}")));
     }

@@ -18,8 +18,9 @@ const FILE: &str = "activatedConfig";
 
 /// The file, and what is still to be written there.
 pub struct ActivatedConfig {
-    /// The directory. The thread that writes the file holds this lock.
-    snap_dir: Mutex<PathBuf>,
+    snap_dir: PathBuf,
+    /// The members in the file. The thread that writes the file holds this lock.
+    members: Mutex<String>,
     /// The version in the file; 0 without the file. Updated after the file is durable.
     version: AtomicI64,
     noted: Mutex<Option<Arc<QuorumVerifier>>>,
@@ -37,9 +38,11 @@ impl ActivatedConfig {
 
     /// Errors: those of [`read`](Self::read).
     pub fn load(snap_dir: &Path) -> io::Result<ActivatedConfig> {
+        let (version, members) = Self::read(snap_dir)?;
         Ok(ActivatedConfig {
-            version: AtomicI64::new(Self::read(snap_dir)?.0.0),
-            snap_dir: Mutex::new(Rank::ActivatedConfig, snap_dir.to_owned()),
+            snap_dir: snap_dir.to_owned(),
+            members: Mutex::new(Rank::ActivatedConfig, members),
+            version: AtomicI64::new(version.0),
             noted: Mutex::new(Rank::Leaf, None),
         })
     }
@@ -67,10 +70,21 @@ impl ActivatedConfig {
         if self.unwritten().is_none() {
             return Ok(());
         }
-        let snap_dir = self.snap_dir.lock();
+        let mut members = self.members.lock();
         let Some(config) = self.unwritten() else { return Ok(()) };
-        number_file::write(&snap_dir, FILE, config.version().0, &config.to_string())?;
+        let text = config.to_string();
+        number_file::write(&self.snap_dir, FILE, config.version().0, &text)?;
+        *members = text;
         self.version.store(config.version().0, Ordering::Release);
         Ok(())
+    }
+
+    /// Writes the file again if it was removed.
+    pub fn write_if_missing(&self) -> io::Result<()> {
+        let members = self.members.lock();
+        if self.version() == Zxid(0) || self.snap_dir.join(FILE).exists() {
+            return Ok(());
+        }
+        number_file::write(&self.snap_dir, FILE, self.version().0, &members)
     }
 }

@@ -8,6 +8,7 @@ use super::*;
 use crate::zab::testing::{observers_and_voters, voters};
 
 const OWN: OwnHistory = OwnHistory {
+    has_lost_logs: false,
     learner_type: LearnerType::Participant,
     last_logged_zxid: Zxid(5),
     current_epoch: Epoch(1),

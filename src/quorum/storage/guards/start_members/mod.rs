@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::origin::{Origin, origin, shares_a_server};
+pub(crate) use self::record::FILE as STARTED_WITH_FILE;
 pub use self::record::StartRecord;
 use super::activated_config::ActivatedConfig;
 use crate::common::net::net_utils::HostPort;

@@ -1,0 +1,82 @@
+//! Two empty files by which a start tells lost data from data that never existed. They need no free
+//! blocks, and Java ignores them.
+//!
+//! `unsaved.ZXID` exists while a running server saves its data again, after files were removed.
+//!
+//! `awaitsFirstTxn` says that nothing was logged after the newest snapshot, which a leader may have
+//! sent. It lies with the logs, and goes when the next one begins. So a directory with neither the
+//! mark nor a log has lost its logs.
+//!
+//! Cleanup jobs search names for "log" and "snapshot", so these names have neither word.
+
+use std::path::Path;
+
+use super::disk::Disk;
+use super::error::{AtPath, PersistenceError};
+use super::file_names::{ZxidFile, sort_data_dir};
+use crate::proto::Zxid;
+
+const UNSAVED_PREFIX: &str = "unsaved";
+/// The mark of a log directory whose newest snapshot needs no log.
+pub const NO_LOG_FILE: &str = "awaitsFirstTxn";
+
+/// Records durably that a start must reach `last`. Creates `dir` if it is gone.
+pub(super) fn mark_unsaved(
+    disk: &dyn Disk,
+    dir: &Path,
+    last: Zxid,
+) -> Result<(), PersistenceError> {
+    disk.create_dir_all(dir).at("create", dir)?;
+    let path = dir.join(format!("{UNSAVED_PREFIX}.{:x}", last.0.max(0)));
+    disk.create(&path).at("create", &path)?;
+    disk.sync_dir(dir).at("sync", dir)
+}
+
+/// Fails if a mark in `dir` names a later transaction than `found`.
+pub(super) fn check_saved(
+    disk: &dyn Disk,
+    dir: &Path,
+    found: Zxid,
+) -> Result<(), PersistenceError> {
+    match sort_data_dir(disk, dir, UNSAVED_PREFIX)?.pop() {
+        Some(ZxidFile { zxid, path }) if zxid > found.max(Zxid(0)) => {
+            Err(PersistenceError::Unsaved { mark: path, had: zxid, found })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Removes the marks up to `saved`. That is durable, because a leader may later cut off the
+/// transaction that a mark names.
+pub(super) fn unmark_unsaved(
+    disk: &dyn Disk,
+    dir: &Path,
+    saved: Zxid,
+) -> Result<(), PersistenceError> {
+    let marks = sort_data_dir(disk, dir, UNSAVED_PREFIX)?;
+    for mark in marks.iter().filter(|mark| mark.zxid <= saved.max(Zxid(0))) {
+        disk.remove(&mark.path).at("remove", &mark.path)?;
+        disk.sync_dir(dir).at("sync", dir)?;
+    }
+    Ok(())
+}
+
+/// Durable with the next sync of the directory.
+pub(super) fn mark_no_log(disk: &dyn Disk, log_dir: &Path) -> Result<(), PersistenceError> {
+    let path = log_dir.join(NO_LOG_FILE);
+    if !disk.exists(&path) {
+        disk.create_dir_all(log_dir).at("create", log_dir)?;
+        disk.create(&path).at("create", &path)?;
+    }
+    Ok(())
+}
+
+/// Call it once the name of a log is durable.
+pub(super) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) {
+    let path = log_dir.join(NO_LOG_FILE);
+    if disk.exists(&path)
+        && let Err(error) = disk.remove(&path).at("remove", &path)
+    {
+        log::warn!("{error}");
+    }
+}
