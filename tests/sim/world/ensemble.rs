@@ -209,6 +209,13 @@ impl Ensemble {
     fn on_end(&mut self, sid: Sid, end: End) {
         let server = self.servers.get_mut(&sid).unwrap();
         let End::Exited(code) = end else { return };
+        let dirs = self.settings.data_dirs();
+        if server.has_lost_snapshots && code == 1 && server.disk(|it| it.files(&dirs[0])).is_empty()
+        {
+            // The manual tells the operator to empty the other directory too.
+            count("starts that were refused for logs without a snapshot");
+            return server.disk(|disk| disk.delete(&dirs[1]));
+        }
         if server.expected_exit.take_if(|expected| *expected == code).is_some() {
             server.is_enabled = false;
             return;

@@ -8,7 +8,7 @@ use super::fault::Fault;
 use super::java::{self, DATA, dynamic_version, first_number};
 use super::members::{Line, Sid};
 use super::server::ZOO_CFG;
-use super::{log, monitor, probe, progress};
+use super::{monitor, probe, progress};
 use crate::kernel;
 use crate::kernel::disk::View;
 use crate::kernel::trace::{self, count};
@@ -29,27 +29,13 @@ pub fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     ensemble.proposed.iter().chain([&ensemble.members]).any(|members| !members.is_quorum(&voters))
 }
 
-/// Whether `quorum` needs a voter without data, while a server outside has a longer history, or runs with
-/// some data that it may not show. Its members cannot tell whether serving would lose writes.
+/// Whether `quorum` needs a voter without data or without logs, while a server outside has a longer
+/// history. Its members cannot tell whether serving would lose writes.
 pub fn needs_an_empty_voter(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     let history = |sid: &Sid| monitor::history_of(*sid);
-    let with_data = quorum.iter().copied().filter(|sid| history(sid) != Some(Default::default()));
-    let may_have_more = |sid: &Sid| {
-        let runs = ensemble.servers[sid].process.is_some() && !quorum.contains(sid);
-        history(sid)
-            > if runs { Some(Default::default()) } else { quorum.iter().filter_map(history).max() }
-    };
-    let is_awaited = |sid: &Sid| {
-        may_have_more(sid) || (!quorum.contains(sid) && is_stuck_in_role(ensemble, *sid))
-    };
-    !ensemble.is_quorum(&with_data.collect()) && ensemble.enabled().iter().any(is_awaited)
-}
-
-/// The votes of a server with a role do not show that it is empty, and a stuck disk keeps it in that role.
-fn is_stuck_in_role(ensemble: &Ensemble, sid: Sid) -> bool {
-    let states = || log::logged_since(0, "Peer state changed").into_iter();
-    ensemble.faults().any(|fault| matches!(*fault, Fault::StuckDisk(it, _) if it == sid))
-        && states().find(|it| it.0 == sid).is_some_and(|(_, line)| !line.ends_with("looking"))
+    let with_data = quorum.iter().copied().filter(|sid| !monitor::counts_as_empty(*sid));
+    let has_more = |sid: &Sid| history(sid) > quorum.iter().filter_map(history).max();
+    !ensemble.is_quorum(&with_data.collect()) && ensemble.enabled().iter().any(has_more)
 }
 
 /// A server with a fault outside of `quorum`, if that has a member with Java's timing.

@@ -1,5 +1,5 @@
-//! At any restart a member may find its disk empty, or an older copy in its place. The monitor is asked
-//! first whether the ensemble can survive that.
+//! At any restart a member may find one or both of its directories empty, or an older copy in their
+//! place. The monitor is asked first whether the ensemble can survive that.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ impl LostDisks {
         })
     }
 
-    pub fn before_start(&mut self, server: &Server, settings: &Settings) {
+    pub fn before_start(&mut self, server: &mut Server, settings: &Settings) {
         let (sid, dirs) = (server.sid, settings.data_dirs());
         let files = server.disk(|disk| dirs.iter().flat_map(|dir| disk.files(dir)).collect());
         let older = self.copies.insert(sid, files).filter(|_| self.rng.is_one_in(2));
@@ -38,15 +38,19 @@ impl LostDisks {
             Some(Loss::Survivable) if !settings.has_java => None,
             _ => return,
         };
-        let name = if replacement.is_some() {
-            "faults: older copy of a disk"
-        } else {
-            "faults: emptied disk"
+        // Java votes as usual without its logs.
+        let may_be_partial = replacement.is_none() && dirs.len() == 2 && !settings.has_java;
+        let (name, lost) = match if may_be_partial { self.rng.below(4) } else { 0 } {
+            0 if replacement.is_some() => ("faults: older copy of a disk", &dirs[..]),
+            0 => ("faults: emptied disk", &dirs[..]),
+            1 => ("faults: emptied dataDir", &dirs[..1]),
+            _ => ("faults: emptied dataLogDir", &dirs[1..]),
         };
+        server.has_lost_snapshots |= may_be_partial && *lost == dirs[..1];
         note!("FAULT at zk{sid}, {name}");
         count(name);
         server.disk(|disk| {
-            dirs.iter().for_each(|dir| disk.delete(dir));
+            lost.iter().for_each(|dir| disk.delete(dir));
             replacement.iter().flatten().for_each(|(path, bytes)| disk.put(path, bytes));
         });
         monitor::on_lost_disk(sid);

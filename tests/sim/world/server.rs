@@ -36,6 +36,8 @@ pub struct Server {
     pub refused_at: Option<Nanos>,
     /// A code with which it may exit once. It is then disabled.
     pub expected_exit: Option<u8>,
+    /// Whether it has ever lost `dataDir` alone. With logs and no snapshot it must refuse to start.
+    pub has_lost_snapshots: bool,
     /// Replaces `zoo.cfg` before each start.
     pub generated_config: Option<String>,
     /// Its disk's time for a sync, without a fault.
@@ -72,6 +74,7 @@ impl Server {
             may_be_removed: false,
             refused_at: None,
             expected_exit: None,
+            has_lost_snapshots: false,
             generated_config: None,
             sync_time,
             program: Program::choose(settings, rng),

@@ -19,6 +19,10 @@ pub struct Durable {
     pub newest_snapshot: Zxid,
     pub accepted_epoch: Epoch,
     pub current_epoch: Epoch,
+    /// From the loss of `dataLogDir` until the server has a log again.
+    pub has_lost_logs: bool,
+    /// Whether `currentEpoch` still has the value from before that loss, which counts for nothing.
+    has_outdated_epoch: bool,
     activated_config: Zxid,
     /// The version in `.dynamic.next`, durable or not; 0 without the file.
     pub next_config: Zxid,
@@ -56,6 +60,11 @@ impl Disks {
     pub fn replace(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         history.forget_leader(sid);
         self.lost.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
+        let has_lost_logs =
+            stored::lacks_logs(disk, &self.log_dir) && stored::number(disk, "acceptedEpoch")? > 0;
+        let durable = &mut self.servers.entry(sid).or_default().0;
+        durable.has_lost_logs = has_lost_logs;
+        durable.has_outdated_epoch = has_lost_logs;
         self.read(sid, disk, history).map(drop)
     }
 
@@ -67,11 +76,16 @@ impl Disks {
         history: &mut History,
     ) -> Verdict<(Durable, Durable)> {
         let (durable, logs) = self.servers.entry(sid).or_default();
+        let newest_snapshot = stored::newest_snapshot(disk, stored::SNAPSHOTS).unwrap_or_default();
+        let in_file = Epoch(stored::number(disk, "currentEpoch")?);
+        let has_outdated_epoch = durable.has_outdated_epoch && in_file > newest_snapshot.epoch();
         let new = Durable {
             end: logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end),
-            newest_snapshot: stored::newest_snapshot(disk, stored::SNAPSHOTS).unwrap_or_default(),
+            newest_snapshot,
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
-            current_epoch: Epoch(stored::number(disk, "currentEpoch")?),
+            current_epoch: if has_outdated_epoch { newest_snapshot.epoch() } else { in_file },
+            has_lost_logs: durable.has_lost_logs && stored::lacks_logs(disk, &self.log_dir),
+            has_outdated_epoch,
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
             next_config: version_in(&java::text(disk, java::NEXT)),
         };

@@ -134,7 +134,10 @@ impl LostDisks {
             });
             self.is_void |= copies.is_empty();
         }
-        let has_data = |sid: &Sid, _: &mut _| facts.disks.of(*sid).current_epoch > Epoch(0);
+        let has_data = |sid: &Sid, _: &mut _| {
+            let disk = facts.disks.of(*sid);
+            disk.current_epoch > Epoch(0) && !disk.has_lost_logs
+        };
         for (_, copies) in self.copies.extract_if(.., has_data) {
             match copies.is_empty() {
                 true => kernel

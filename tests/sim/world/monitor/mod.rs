@@ -72,6 +72,12 @@ pub fn history_of(sid: Sid) -> Option<(Epoch, Zxid)> {
     Some((durable.current_epoch, durable.end))
 }
 
+/// Whether a server has no data, or has lost its logs.
+pub fn counts_as_empty(sid: Sid) -> bool {
+    let durable = with(|monitor, _| monitor.facts.disks.of(sid));
+    durable.is_some_and(|it| it.has_lost_logs || (it.current_epoch, it.end) == Default::default())
+}
+
 /// What it would mean to lose this server's disk now.
 pub fn judge_loss(sid: Sid) -> Option<Loss> {
     with(|monitor, _| lost_disks::judge(&monitor.facts, sid))

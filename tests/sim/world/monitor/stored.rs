@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zabkeeper::persistence::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES, RECORD_TRAILER};
+use zabkeeper::persistence::{FILE_HEADER_BYTES, NO_LOG_FILE, RECORD_HEAD_BYTES, RECORD_TRAILER};
 use zabkeeper::proto::Zxid;
 
 use super::history::History;
@@ -33,7 +33,9 @@ impl Logs {
         if [View::Durable, View::Live].iter().all(|view| disk.read(*view, &plan).is_some()) {
             return Ok(newest_snapshot(disk, REPLACING).map(|zxid| history.transaction(zxid)));
         }
-        let snapshot = history.transaction(newest_snapshot(disk, SNAPSHOTS).unwrap_or_default());
+        // No start takes logs without a snapshot.
+        let Some(snapshot) = newest_snapshot(disk, SNAPSHOTS) else { return Ok(Some(Zxid(0))) };
+        let snapshot = history.transaction(snapshot);
         let mut end = snapshot;
         for (_, inode) in numbered(disk, dir, "log.") {
             let log = self.0.entry(inode).or_default();
@@ -80,6 +82,12 @@ fn record(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
     let end = buffer_end(bytes, at + 8)?;
     let payload = &bytes[at + RECORD_HEAD_BYTES..end];
     (!payload.is_empty() && bytes.get(end) == Some(&RECORD_TRAILER)).then_some((payload, end + 1))
+}
+
+/// Whether `dir` has neither a log nor the mark that it needs none.
+pub fn lacks_logs(disk: &Disk, dir: &str) -> bool {
+    let mark = disk.read(View::Durable, &format!("{dir}/{NO_LOG_FILE}"));
+    mark.is_none() && numbered(disk, dir, "log.").is_empty()
 }
 
 /// One whose name is durable before its content does not count.
