@@ -137,6 +137,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("bench-growth.sh", "Usage: "),
         ("bench-transfer.sh", "Usage: "),
         ("bench-incidents.sh", "Usage: "),
+        ("bench-recovery.sh", "Usage: "),
         ("bench-maintenance.sh", "Usage: "),
         ("bench-storage.sh", "Usage: "),
         ("compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),

@@ -87,6 +87,15 @@ fn growth_is_measured() {
 
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn recovery_is_measured() {
+    has_figures(
+        "bench-recovery.sh --quick --only ours --rows removed-logs,large-writes",
+        "removed-logs",
+    );
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn the_tools_for_incidents_are_measured() {
     has_figures("bench-incidents.sh --quick --duration 1 --rows writes,du", "writes");
 }
