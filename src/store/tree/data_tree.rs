@@ -10,6 +10,7 @@ use super::contents::Data;
 use super::data_node::{NewNode, NodeId};
 use super::digest::{DigestCheck, DigestLog};
 use super::ephemerals::Ephemerals;
+use super::locale_digests::LocaleDigests;
 use super::node_ref::Tables;
 use super::node_store::NodeHashMap;
 use super::path_index::PathHash;
@@ -57,6 +58,8 @@ pub struct DataTree {
     pub(super) last_txn_zxid: Option<Zxid>,
     pub(super) digest_log: DigestLog,
     pub(super) check: DigestCheck,
+    /// `None` while all compared digests have been the tree's own.
+    pub(super) locales: Option<LocaleDigests>,
     pub(super) notes: Notes,
 }
 
@@ -96,6 +99,7 @@ impl DataTree {
             last_txn_zxid: None,
             digest_log: DigestLog::default(),
             check: DigestCheck::default(),
+            locales: None,
             notes: Notes::default(),
         };
         tree.update_digest(NodeId::ROOT, "");
@@ -345,6 +349,7 @@ impl DataTree {
         let (stat, data) = (self.nodes.stat_persisted(node), self.nodes.data(node));
         let digest = calculator.calculate_of(path, data, &stat);
         self.set_digest(id, digest);
+        self.update_locale_digests(id, path);
     }
 
     /// Changes the counters of the node at `path`, and its digest.
@@ -355,6 +360,7 @@ impl DataTree {
         if self.options.digest_enabled {
             let (calculator, digest) = (self.digest_calculator(), self.nodes.node(id).digest);
             self.set_digest(id, calculator.recalculate(path, digest, before, counters));
+            self.update_locale_digests(id, path);
         }
     }
 

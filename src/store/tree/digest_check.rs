@@ -55,7 +55,8 @@ impl DataTree {
                     expected.digest_version
                 )
             });
-        } else if expected.digest == self.tree_digest() {
+        } else if expected.digest == self.tree_digest() || self.fits_in_java_locale(expected.digest)
+        {
             self.check.mismatches_in_a_row = 0;
         } else if self.check.may_snapshot_digest_lag {
             self.check.unconfirmed_mismatch = Some(expected);
@@ -93,13 +94,10 @@ impl DataTree {
     /// across versions, or if digests are off.
     pub fn compare_digest(&mut self, header: &TxnHeader, digest: Option<&TxnDigest>) -> bool {
         let Some(digest) = digest else { return true };
-        match self.fits_digest(digest) {
-            None => return true,
-            Some(true) => {
-                self.check.mismatches_in_a_row = 0;
-                return true;
-            }
-            Some(false) => {}
+        let Some(is_own) = self.fits_digest(digest) else { return true };
+        if is_own || self.fits_in_java_locale(digest.tree_digest as u64) {
+            self.check.mismatches_in_a_row = 0;
+            return true;
         }
         self.report_digest_mismatch(header.zxid, digest.tree_digest as u64);
         false

@@ -7,6 +7,7 @@
 
 use super::DataTree;
 use super::data_node::NodeId;
+use super::locale_digests::{LAST_CHARACTERS, LocaleDigests, Offsets};
 use crate::proto::{EphemeralType, StatPersisted, Txn, TxnLogEntry};
 
 /// With more possible digests for a multi, any counts as possible.
@@ -33,7 +34,7 @@ impl DataTree {
         let mut digests = vec![self.tree_digest()];
         if !self.has_only_ascii_paths() {
             // The last leader has used UTF-8. This one may run with ASCII or Latin-1.
-            digests.extend([0x7f, 0xff].map(|last| self.digest_in_locale(last)));
+            digests.extend(self.locale_digests().of_tree(self.tree_digest()));
         }
         for path in txns.iter().filter_map(Txn::created_path) {
             let Some(node) = self.nodes.find(path).map(|id| self.nodes.node(id)) else { continue };
@@ -56,15 +57,42 @@ impl DataTree {
         entry.digest.as_ref().is_some_and(|digest| digests.contains(&(digest.tree_digest as u64)))
     }
 
-    fn digest_in_locale(&self, last: u8) -> u64 {
-        self.nodes.subtree(NodeId::ROOT).fold(self.tree_digest(), |sum, id| {
-            let (node, path) = (self.nodes.node(id), self.nodes.path(id));
-            if path.is_ascii() {
-                return sum;
+    /// Whether Java computes `digest` for this tree in such a locale. The first call visits all nodes.
+    pub(super) fn fits_in_java_locale(&mut self, digest: u64) -> bool {
+        let locales = self.locales.take().unwrap_or_else(|| self.locale_digests());
+        let fits = locales.of_tree(self.tree_digest()).contains(&digest);
+        self.locales = Some(locales);
+        fits
+    }
+
+    /// Visits all nodes.
+    fn locale_digests(&self) -> LocaleDigests {
+        let mut locales = LocaleDigests::default();
+        // Parents come before their children.
+        for id in self.nodes.subtree(NodeId::ROOT) {
+            let node = self.at(id);
+            if !node.name_bytes().is_ascii() || locales.has(node.node.parent) {
+                locales.set(id, self.locale_offsets(id, &self.nodes.path(id)));
             }
-            let (data, stat) = (self.nodes.data(node), self.nodes.stat_persisted(node));
-            let digest = self.digest_calculator().calculate_in_locale(&path, last, data, &stat);
-            sum.wrapping_sub(node.digest.into()).wrapping_add(digest.into())
+        }
+        locales
+    }
+
+    /// Call this when a node has got a new digest.
+    pub(super) fn update_locale_digests(&mut self, id: NodeId, path: &str) {
+        if let Some(mut locales) = self.locales.take_if(|_| !path.is_ascii()) {
+            locales.set(id, self.locale_offsets(id, path));
+            self.locales = Some(locales);
+        }
+    }
+
+    fn locale_offsets(&self, id: NodeId, path: &str) -> Offsets {
+        let node = self.nodes.node(id);
+        let stat = self.nodes.stat_persisted(node);
+        LAST_CHARACTERS.map(|last| {
+            let data = self.nodes.data(node);
+            let digest = self.digest_calculator().calculate_in_locale(path, last, data, &stat);
+            u64::from(digest).wrapping_sub(node.digest.into())
         })
     }
 }

@@ -21,6 +21,7 @@ mod error;
 mod fuzzy_tests;
 mod java_digests;
 mod load;
+mod locale_digests;
 mod node_ref;
 mod node_store;
 #[cfg(test)]

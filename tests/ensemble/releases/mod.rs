@@ -2,5 +2,6 @@
 
 pub mod earlier_releases;
 pub mod java_releases;
+pub mod locales;
 pub mod migration;
 pub mod packets;

@@ -303,7 +303,7 @@ pub const TABLE: &[Deliberate] = &[
         reason: "Java computes the tree's digest over paths in the encoding of the locale, and \
                  gets it wrong for containers that other operations than createContainer make. \
                  zabkeeper always uses UTF-8 and what is applied. Java then counts digest \
-                 mismatches.",
+                 mismatches. zabkeeper counts none for Java's digests in ASCII or Latin-1.",
         ..UNSHOWN
     },
     Deliberate {

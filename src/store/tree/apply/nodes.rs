@@ -183,6 +183,9 @@ impl DataTree {
         let hash = self.nodes.hash(path);
         self.nodes.remove(id, hash);
         self.digest.remove_digest(digest.into());
+        if let Some(locales) = &mut self.locales {
+            locales.remove(id);
+        }
         self.acls.remove_usage(acl);
         self.node_data_size -= node_size(path, data_len);
         self.ephemerals.remove(owner, id, self.options.extended_types);
