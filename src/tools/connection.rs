@@ -196,6 +196,17 @@ impl ConnectionArgs {
     }
 }
 
+/// The refusal of a change that would ignore an argument. The variable may be left over from other
+/// work, and the argument may be the address that was meant.
+pub(crate) fn unused_argument(argument: &str, servers: impl fmt::Display) -> String {
+    format!(
+        "Nothing was changed: {argument} would be ignored, and the command would go to {servers}, \
+         from {}. Put quotes around a value with blanks, and name other servers first, with \
+         --servers HOST:PORT",
+        options::SERVERS
+    )
+}
+
 impl Connector {
     /// A logged-in session with the first server that opens one. It has no chroot: see
     /// [`Servers::path`].

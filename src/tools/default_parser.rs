@@ -53,6 +53,14 @@ impl CommandLine {
         self.value(short).expect("the option was given")
     }
 
+    /// A repeated option with another value than its first, which alone counts.
+    pub(super) fn unused_option(&self) -> Option<String> {
+        self.options.iter().find_map(|(name, value)| {
+            let value = value.as_deref()?;
+            (self.value(name) != Some(value)).then(|| format!("-{name} {value}"))
+        })
+    }
+
     /// The first value given for an option.
     pub(super) fn value(&self, short: &str) -> Option<&str> {
         self.options.iter().find(|(name, _)| *name == short)?.1.as_deref()

@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::ToolError;
-use super::connection::{ConnectionArgs, Servers};
+use super::connection::{ConnectionArgs, Servers, unused_argument};
 use super::default_parser::{self, CliOption, CommandLine};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
@@ -66,6 +66,10 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         _ => return Err(wrong("Which server?")),
     };
     let servers = &connection.servers(named.as_ref())?;
+    let is_from_variable = named.is_none() && connection.servers.is_none();
+    if is_from_variable && let Some(option) = line.unused_option() {
+        return Err(ToolError::usage(unused_argument(&option, servers)));
+    }
     if let Some(warning) = reconfig_options::repeated(&line) {
         out.complain(&format!("Warning: {warning}"));
     }

@@ -185,3 +185,44 @@ fn create_makes_parents_on_request() {
     assert_eq!(zk.get("/a/x/y", false).unwrap().0, None, "a parent is persistent, and has no data");
     assert_eq!(shell(&server, "create -p /a/b", "").status.code(), Some(1));
 }
+
+#[test]
+fn with_servers_from_the_variable_no_change_ignores_an_argument() {
+    let (server, mut zk) = start();
+    zk.create("/keep", Some(b"old"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
+    let run = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        command
+            .args(line.split(' '))
+            .env("ZABKEEPER_SERVERS", server.connect_string())
+            .output()
+            .unwrap()
+    };
+    let before = zk.get("/keep", false).unwrap();
+    for (line, unused) in [
+        ("cli deleteall /keep zk9:2181", "zk9:2181"),
+        ("cli delete /keep zk9:2181", "zk9:2181"),
+        ("cli set /keep new zk9:2181", "zk9:2181"),
+        ("cli create /keep/a b world:anyone:r zk9:2181", "zk9:2181"),
+        ("cli setAcl /keep world:anyone:r zk9:2181", "zk9:2181"),
+        ("cli setquota -n 1 /keep zk9:2181", "zk9:2181"),
+        ("cli delquota /keep zk9:2181", "zk9:2181"),
+        ("cli reconfig -remove 3 zk9:2181", "zk9:2181"),
+        ("cli delete -v 0 -v 7 /keep", "-v 7"),
+        ("cli setAcl /keep world:anyone:r,ip", "a part of the ACL"),
+        ("reconfig -remove 3 -remove 4", "-remove 4"),
+    ] {
+        let output = run(line);
+        let refusal =
+            format!("{unused} would be ignored, and the command would go to {}", server.addr());
+        assert!(
+            !output.status.success() && text(&output.stderr).contains(&refusal),
+            "{line}: {output:?}"
+        );
+    }
+    assert_eq!(zk.get("/keep", false).unwrap(), before);
+    assert!(run("cli set /keep new").status.success());
+    // Scripts for Java's shell name their server, and keep working.
+    assert!(run(&format!("cli -server {} deleteall /keep more", server.addr())).status.success());
+    assert!(zk.get("/keep", false).is_err());
+}

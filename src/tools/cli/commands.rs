@@ -196,6 +196,9 @@ impl Command {
         context: &mut Context<'_>,
     ) -> Result<(), Failure> {
         let mut line = self.parse(tokens)?;
+        if let Some(argument) = self.unused_by_change(&line) {
+            context.check_unused(&argument)?;
+        }
         if context.report.is_strict && line.args.len() > self.tokens_used() {
             let hint = "Too many arguments; put quotes around one with blanks";
             return Err(Failure::new(format!("{hint}: {}", self.usage_text())));
@@ -215,6 +218,22 @@ impl Command {
             line = self.parse(&tokens)?;
         }
         (self.run)(&line, context)
+    }
+
+    /// What a command that changes data would ignore.
+    fn unused_by_change(&self, line: &CommandLine) -> Option<String> {
+        let used = match self.name {
+            "reconfig" => 1,
+            "delete" => 2,
+            "create" | "set" | "setAcl" | "deleteall" | "delquota" | "setquota" => {
+                self.tokens_used()
+            }
+            _ => return None,
+        };
+        match line.args.get(used..) {
+            Some(rest @ [_, ..]) => Some(rest.join(" ")),
+            _ => line.unused_option(),
+        }
     }
 
     /// How many tokens a command that changes something looks at. Java ignores the others, so that

@@ -27,7 +27,10 @@ pub(super) fn version(line: &CommandLine) -> Result<i32, Failure> {
 pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Failure> {
     let mut mistakes = Vec::new();
     let acl = texts::parse_acl(text, |line| mistakes.push(line));
-    mistakes.into_iter().try_for_each(|line| context.tolerate(line))?;
+    for line in mistakes {
+        context.tolerate(line)?;
+        context.check_unused("a part of the ACL")?;
+    }
     Ok(acl)
 }
 

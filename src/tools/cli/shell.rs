@@ -314,15 +314,19 @@ impl<'v> Shell<'v> {
                 self.notices.shows_events.store(token == "on", Ordering::Relaxed);
             }
             ("connect", host) => {
-                let host = host.unwrap_or(&self.host).clone();
-                self.connect_to_zk(&host)?;
+                let servers = host.unwrap_or(&self.host).clone();
+                self.connect_to_zk(&servers)?;
+                self.options.is_from_variable &= host.is_none();
             }
             _ => {}
         }
         let zk = self.session.borrow().clone().filter(|zk| zk.state().is_alive());
         match (command, zk) {
             (Some(command), Some(zk)) => {
-                command.execute(tokens, &mut Context { zk: &zk, report, version: self.version })
+                let servers_of_variable = self.options.is_from_variable.then_some(&*self.host);
+                let version = self.version;
+                command
+                    .execute(tokens, &mut Context { zk: &zk, report, version, servers_of_variable })
             }
             (None, Some(_)) => Ok(()),
             (None, None) if self.is_over || report.is_strict => Ok(()),
