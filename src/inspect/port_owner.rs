@@ -1,11 +1,12 @@
 //! Finds the process that has a port, in `/proc`. Only root sees the sockets of other users'
 //! processes; other users learn only the owner.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
-use crate::common::os::procfs;
+use crate::common::os::procfs::{self, Process};
 
 /// The process that has a port, or its user.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,9 +46,21 @@ pub(super) fn port_owner(address: SocketAddr) -> Option<Owner> {
     Some(Owner::Process(id, process.name()))
 }
 
+/// The addresses at which a process listens; none if it is hidden. All addresses count as `0.0.0.0`.
+pub(super) fn listening_addresses(process: &Process) -> BTreeSet<SocketAddr> {
+    let links =
+        BTreeSet::from_iter(process.descriptors().into_iter().flatten().flat_map(fs::read_link));
+    let tables = ["net/tcp", "net/tcp6"].map(|table| process.text(table));
+    let is_own =
+        |socket: &Socket| links.contains(&PathBuf::from(format!("socket:[{}]", socket.inode)));
+    let listening = tables.iter().flat_map(|table| sockets(table)).filter(|socket| socket.listens);
+    listening.filter(is_own).map(|socket| socket.address).collect()
+}
+
 /// A socket in a table of the kernel.
 #[derive(Debug, PartialEq, Eq)]
 struct Socket {
+    address: SocketAddr,
     listens: bool,
     user: u32,
     /// 0 if no process has it any more.
@@ -56,18 +69,26 @@ struct Socket {
 
 /// The sockets with the port of this address, and at the same or at all addresses.
 fn sockets_at(table: &str, address: SocketAddr) -> impl Iterator<Item = Socket> {
-    table.lines().skip(1).filter_map(move |line| {
+    let wanted = address.ip().to_canonical();
+    sockets(table).filter(move |socket| {
+        let ip = socket.address.ip();
+        let is_here = ip == wanted || ip.is_unspecified() || wanted.is_unspecified();
+        is_here && socket.address.port() == address.port()
+    })
+}
+
+fn sockets(table: &str) -> impl Iterator<Item = Socket> {
+    table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
         let (ip, port) = fields.get(1)?.split_once(':')?;
-        let (ip, wanted) = (parse_ip(ip)?, address.ip().to_canonical());
-        let is_here = ip == wanted || ip.is_unspecified() || wanted.is_unspecified();
-        let has_port = u16::from_str_radix(port, 16).ok()? == address.port();
-        let socket = Socket {
+        let ip = parse_ip(ip)?;
+        let ip = if ip.is_unspecified() { Ipv4Addr::UNSPECIFIED.into() } else { ip };
+        Some(Socket {
+            address: SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?),
             listens: *fields.get(3)? == LISTENS,
             user: fields.get(7)?.parse().ok()?,
             inode: fields.get(9)?.parse().ok()?,
-        };
-        (has_port && is_here).then_some(socket)
+        })
     })
 }
 

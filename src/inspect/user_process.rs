@@ -12,6 +12,7 @@ use crate::common::os::procfs::{self, Process};
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::LOG_FILE_PREFIX;
+use crate::port_owner::listening_addresses;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
@@ -90,6 +91,17 @@ pub(super) fn is_started_with(id: u32, file: &Path) -> bool {
     let arguments = process.text("cmdline");
     let mut paths = arguments.split('\0').skip(1).filter(|argument| !argument.is_empty());
     paths.any(|path| there.join(path).canonicalize().is_ok_and(|path| path == file))
+}
+
+/// A server that was started with this configuration file, wherever its relative paths lead.
+pub(super) fn server_started_with(file: &Path) -> Option<u32> {
+    let is_it = |(id, process): &(u32, Process)| {
+        let line = process.text("cmdline");
+        is_server(&Vec::from_iter(line.split('\0'))) && is_started_with(*id, file)
+    };
+    // A wrapper has the same arguments, but no port.
+    let mut found = procfs::processes().filter(is_it);
+    found.find(|(_, process)| !listening_addresses(process).is_empty()).map(|(id, _)| id)
 }
 
 fn writes_log(process: &Process, log_dir: &Path) -> bool {

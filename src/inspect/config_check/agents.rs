@@ -15,13 +15,10 @@ pub(super) fn check(flags: &[String], listeners: &[Listener], own: &OwnServer<'_
         findings.extend(agent.warnings.iter().map(warning));
         let Some(address) = agent.address() else { continue };
         let setting = format!("{} at {address}", agent.name);
-        let Some(Ok(mut resolved)) = names::look_up([address.host.clone()]).remove(&address.host)
-        else {
+        let Some(listener) = listener(&agent) else {
             findings.push(warning(format!("{setting}: this host has no address")));
             continue;
         };
-        resolved.set_port(address.port);
-        let listener = Listener::new(setting.clone(), resolved);
         all.push(listener.clone());
         let mut problems = [ports::collisions(&all), ports::taken(&[listener], own)].concat();
         problems.retain(|one| one.severity != Severity::Note && one.text.contains(&setting));
@@ -31,4 +28,19 @@ pub(super) fn check(flags: &[String], listeners: &[Listener], own: &OwnServer<'_
         findings.extend(problems.into_iter().map(|problem| warning(problem.text)));
     }
     findings
+}
+
+/// The ports of the agents with these flags, beside the configuration `file`.
+pub(super) fn listeners(flags: &[String], file: &Path) -> Vec<Listener> {
+    flags
+        .iter()
+        .filter_map(|flag| listener(&Agent::read(flag, Path::new(""), Some(file))))
+        .collect()
+}
+
+fn listener(agent: &Agent) -> Option<Listener> {
+    let address = agent.address()?;
+    let mut resolved = names::look_up([address.host.clone()]).remove(&address.host)?.ok()?;
+    resolved.set_port(address.port);
+    Some(Listener::new(format!("{} at {address}", agent.name), resolved))
 }

@@ -1,5 +1,7 @@
 //! `Finding`: a fact about a configuration that its operator should know.
 
+use std::path::PathBuf;
+
 /// The severity of a finding. The worst one decides the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
@@ -26,16 +28,78 @@ impl Severity {
 pub(super) struct Finding {
     pub(super) severity: Severity,
     pub(super) text: String,
+    /// For a difference from Java's server, the name by which it can be accepted.
+    pub(super) name: Option<String>,
+    pub(super) fix: Option<Fix>,
+}
+
+/// A line that removes a finding.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Fix {
+    pub(super) file: PathBuf,
+    /// What the line sets. Of several lines for one setting, that of the worst finding counts.
+    pub(super) setting: String,
+    pub(super) line: String,
+}
+
+const NOT_CHECKED: &str = "not checked: ";
+
+impl Finding {
+    fn new(severity: Severity, text: String) -> Finding {
+        Finding { severity, text, name: None, fix: None }
+    }
+
+    pub(super) fn named(self, name: impl ToString) -> Finding {
+        Finding { name: Some(name.to_string()), ..self }
+    }
+
+    /// Adds the line that keeps something of Java's.
+    pub(super) fn kept_by(self, fix: Fix) -> Finding {
+        self.with_fix("To keep it", fix)
+    }
+
+    /// Adds the line that prevents something.
+    pub(super) fn fixed_by(self, fix: Fix) -> Finding {
+        self.with_fix("To avoid that", fix)
+    }
+
+    fn with_fix(self, purpose: &str, fix: Fix) -> Finding {
+        let text = format!("{}. {purpose}, add to {}: {}", self.text, fix.file.display(), fix.line);
+        Finding { text, fix: Some(fix), ..self }
+    }
+
+    /// The subject of a finding from [`not_checked`].
+    pub(super) fn unchecked(&self) -> Option<&str> {
+        self.text.strip_prefix(NOT_CHECKED)
+    }
 }
 
 pub(super) fn error(text: impl ToString) -> Finding {
-    Finding { severity: Severity::Error, text: text.to_string() }
+    Finding::new(Severity::Error, text.to_string())
 }
 
 pub(super) fn warning(text: impl ToString) -> Finding {
-    Finding { severity: Severity::Warning, text: text.to_string() }
+    Finding::new(Severity::Warning, text.to_string())
 }
 
 pub(super) fn note(text: impl ToString) -> Finding {
-    Finding { severity: Severity::Note, text: text.to_string() }
+    Finding::new(Severity::Note, text.to_string())
+}
+
+/// A note about something that could not be observed.
+pub(super) fn not_checked(what: impl std::fmt::Display) -> Finding {
+    note(format!("{NOT_CHECKED}{what}"))
+}
+
+/// Turns the differences with this name into notes.
+pub(super) fn accept(findings: &mut Vec<Finding>, name: &str) {
+    let mut is_used = false;
+    for finding in findings.iter_mut().filter(|it| it.name.as_deref() == Some(name)) {
+        *finding = note(format!("accepted: {}", finding.text)).named(name);
+        is_used = true;
+    }
+    if !is_used {
+        findings
+            .push(warning(format!("--accept {name}: no difference in the settings has this name")));
+    }
 }

@@ -6,9 +6,14 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::release_defaults::{ReleaseLine, release_of_jar};
+use super::names::HostWithDnsTimeout;
+use super::observation::{Entrances, Observation};
+use super::release_defaults::{Release, release_of_jar};
 use crate::common::config::jvm_flags::JvmFlags;
+use crate::common::config::{AdminSettings, HostEnvironment, ServerConfig};
+use crate::common::net::inet_address::InetAddress;
 use crate::common::os::procfs::{self, Process};
+use crate::common::text::java_number::decode_int;
 use crate::common::text::properties;
 use crate::persistence::FileContent;
 use crate::persistence::real_disk::RealDisk;
@@ -18,8 +23,15 @@ const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) struct JavaProcess {
     pub(super) id: u32,
-    /// By the name of its jar.
-    pub(super) release: Option<ReleaseLine>,
+    pub(super) user: Option<u64>,
+    /// By its answer to `srvr`, or else by the name of its jar.
+    pub(super) release: Option<Release>,
+    /// Empty until [`JavaProcess::observe`].
+    pub(super) seen: Observation,
+    /// The port at which its settings would put an admin server.
+    pub(super) admin_port: u16,
+    /// The transaction log that it writes.
+    pub(super) open_log: Option<PathBuf>,
     /// From its arguments, their files, and the variables that a JVM reads.
     pub(super) flags: JvmFlags,
     pub(super) environment: BTreeMap<String, String>,
@@ -63,6 +75,10 @@ impl JavaProcess {
                 == Some(true);
         Some(JavaProcess {
             id,
+            user: process.status().number("Uid:"),
+            seen: Observation::default(),
+            admin_port: 0,
+            open_log: open_log(&process),
             release: release(&process, arguments),
             flags,
             environment,
@@ -73,10 +89,79 @@ impl JavaProcess {
             unread,
         })
     }
+
+    /// Asks it at the ports of its own settings, or else at those of `ours`.
+    pub(super) fn observe(&mut self, ours: &ServerConfig) {
+        let default = AdminSettings::default();
+        let admin_port = self.setting("admin.serverPort").and_then(decode_int);
+        self.admin_port = u16::try_from(admin_port.unwrap_or(default.server_port)).unwrap_or(0);
+        let client_port = self.keys.get("clientPort").and_then(|port| port.trim().parse().ok());
+        let has_only_tls =
+            self.setting("admin.forceHttps").is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        let entrances = Entrances {
+            client_port: client_port.or(ours.listeners.client_port),
+            admin_port: Some(self.admin_port).filter(|_| !has_only_tls),
+            command_url: self
+                .setting("admin.commandURL")
+                .map_or(default.command_url, str::to_owned),
+        };
+        self.seen = Observation::of(self.id, &entrances);
+        self.release = self.seen.release.or(self.release);
+    }
+
+    /// The line of its file, or else the flag.
+    pub(super) fn setting(&self, key: &str) -> Option<&str> {
+        let line = self.keys.get(key).map(|value| value.trim());
+        line.or_else(|| self.flags.system.get(&format!("zookeeper.{key}")))
+    }
+
+    /// The directory of its text logs.
+    pub(super) fn log_dir(&self) -> Option<PathBuf> {
+        let system = &self.flags.system;
+        let named = system.get("zookeeper.log.dir").or(system.get("kafka.logs.dir"))?;
+        let path = self.directory.join(named);
+        Some(path.canonicalize().unwrap_or(path))
+    }
+
+    /// Whether one of its lines or flags has this number.
+    pub(super) fn names_number(&self, number: u16) -> bool {
+        let texts = self.keys.values().chain(&self.flags.agents).map(String::as_str);
+        let texts = texts.chain(self.flags.system.iter().map(|(_, value)| value));
+        let mut numbers =
+            texts.flat_map(|text| text.split(|letter: char| !letter.is_ascii_digit()));
+        numbers.any(|text| text.parse() == Ok(number))
+    }
+
+    /// Whether its absolute `path` is the file that we call `ours`. It may run in a container.
+    pub(super) fn is_same_file(&self, path: &Path, ours: &Path) -> bool {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let inside =
+            Process::with_id(self.id).path("root").join(path.strip_prefix("/").unwrap_or(path));
+        identity(&inside).or_else(|| identity(path)).is_some_and(|it| Some(it) == identity(ours))
+    }
+}
+
+/// This machine, as seen from Java's working directory.
+impl HostEnvironment for JavaProcess {
+    fn read_file(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
+        HostWithDnsTimeout.read_file(&self.directory.join(path))
+    }
+
+    fn list(&self, dir: &Path) -> Vec<String> {
+        HostWithDnsTimeout.list(&self.directory.join(dir))
+    }
+
+    fn resolve(&self, host: &str) -> io::Result<InetAddress> {
+        HostWithDnsTimeout.resolve(host)
+    }
+
+    fn cores(&self) -> usize {
+        HostWithDnsTimeout.cores()
+    }
 }
 
 /// An open file has its real name, also if the class path has a wildcard or a link.
-fn release(process: &Process, arguments: &[String]) -> Option<ReleaseLine> {
+fn release(process: &Process, arguments: &[String]) -> Option<Release> {
     let mut open = process.descriptors().into_iter().flatten().flat_map(fs::read_link);
     open.find_map(|file| release_of_jar(file.to_str()?.trim_end_matches(" (deleted)")))
         .or_else(|| arguments.iter().flat_map(|it| it.split(':')).find_map(release_of_jar))
@@ -104,14 +189,20 @@ fn keys_of(file: &Path) -> Option<BTreeMap<String, String>> {
     properties::load(&fs::read(file).ok()?).ok()
 }
 
-fn written_files(process: &Process) -> BTreeSet<PathBuf> {
-    // The link has the rights with which the file was opened. Java opens its logs for writing only.
-    let is_written = |link: &PathBuf| {
+/// The link has the rights with which the file was opened. Java opens its logs for writing only.
+fn written_links(process: &Process) -> impl Iterator<Item = PathBuf> {
+    process.descriptors().into_iter().flatten().filter(|link| {
         link.is_file() && fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o600 == 0o200)
-    };
-    let links = process.descriptors().into_iter().flatten().filter(is_written);
-    let links = links.filter(|link| !link.ends_with("1") && !link.ends_with("2"));
+    })
+}
+
+fn written_files(process: &Process) -> BTreeSet<PathBuf> {
+    let links = written_links(process).filter(|link| !link.ends_with("1") && !link.ends_with("2"));
     links.filter(|link| !is_txn_log(link)).filter_map(|link| fs::read_link(link).ok()).collect()
+}
+
+fn open_log(process: &Process) -> Option<PathBuf> {
+    fs::read_link(written_links(process).find(|link| is_txn_log(link))?).ok()
 }
 
 /// One that was moved out of its directory must not be taken for a log of text.

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use roxmltree::{Document, Node, ParsingOptions};
 
 use super::finding::{Finding, warning};
+use super::start_files;
 use crate::common::config::{HostEnvironment, Machine, ServerConfig, SystemProperties};
 use crate::common::os::procfs::Process;
-use crate::common::text::{properties, text_file};
+use crate::common::text::{properties, shell, text_file};
 
 /// Java finds these beside `zoo.cfg`, whose directory is on its class path.
 const NAMES: [&str; 5] =
@@ -19,6 +20,8 @@ const FLAGS: [&str; 4] = [
     "logback.configurationFile", "log4j.configuration", "log4j.configurationFile",
     "log4j2.configurationFile",
 ];
+/// The name of the findings about log files other than the audit log.
+pub(super) const LOG_FILES: &str = "log-files";
 /// Variables may name each other.
 const EXPANSIONS_MAX: usize = 16;
 /// No real file has more. The parser of XML recurses for each level.
@@ -42,12 +45,15 @@ pub(super) fn check(server: &ServerConfig, conf: Option<&Path>) -> Vec<Finding> 
     if paths.is_empty() {
         paths.extend(conf.iter().flat_map(|conf| NAMES.map(|name| conf.with_file_name(name))));
     }
-    let output = Process::own().descriptor(1).canonicalize().ok();
+    let output =
+        start_files::log_file().unwrap_or(Process::own().descriptor(1)).canonicalize().ok();
     let mut findings = Vec::new();
     for path in paths {
         // Java gets no files out of a malformed one either.
         let Some(logging) = Logging::read(&path) else { continue };
         let used = Vec::from_iter(logging.references.iter().map(|it| logging.expand(it, system)));
+        let subject = format!("{} is not read, and asks for", path.display());
+        let mut lost = Vec::new();
         for (name, file) in &logging.appenders {
             let file = PathBuf::from(logging.expand(file, system));
             let names = format!("{name} {}", file.file_name().unwrap_or_default().display());
@@ -57,28 +63,43 @@ pub(super) fn check(server: &ServerConfig, conf: Option<&Path>) -> Vec<Finding> 
                 false => output.is_none() || file.canonicalize().ok() != output,
             };
             if is_lost && used.iter().flat_map(|list| list.split(',')).any(|it| it.trim() == name) {
-                let (path, advice) = (path.display(), advice(&file, is_audit));
-                let file = file.display();
-                findings
-                    .push(warning(format!("{path} is not read, and asks for {file}. {advice}")));
+                match is_audit {
+                    true => findings.push(warning(format!(
+                        "{subject} {}. To keep the audit log there, set auditlog.file={}",
+                        file.display(),
+                        usable(&file).unwrap_or("FILE".into()).display()
+                    ))),
+                    false => lost.push(file),
+                }
             }
+        }
+        if !lost.is_empty() {
+            findings.push(
+                warning(format!("{subject} {}. {}", list(&lost), advice(&lost))).named(LOG_FILES),
+            );
         }
     }
     findings
 }
 
-/// How to keep a log file of Java's server.
-pub(super) fn advice(file: &Path, is_audit: bool) -> String {
-    let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
-    let file = file.display();
-    match is_audit {
-        true => format!("To keep the audit log there, set auditlog.file={file}"),
-        false => format!(
-            "The log goes to standard output, which `zkServer.sh start` appends to a file in \
-             ZOO_LOG_DIR. To keep this name, run `zkServer.sh start-foreground >>{file}`, and set \
-             log.level, log.maxfilesize and log.maxbackupindex"
-        ),
-    }
+pub(super) fn list(files: &[PathBuf]) -> String {
+    Vec::from_iter(files.iter().map(|file| file.to_string_lossy())).join(", ")
+}
+
+/// What becomes of these log files of Java's server.
+pub(super) fn advice(files: &[PathBuf]) -> String {
+    let only = if let [file] = files { usable(file) } else { None };
+    format!(
+        "The log goes to standard output, which the start appends to a file in ZOO_LOG_DIR. For \
+         another name, run `zkServer.sh start-foreground >>{}`, and set log.level, log.maxfilesize \
+         and log.maxbackupindex",
+        shell::quote(&only.unwrap_or("FILE".into()))
+    )
+}
+
+/// The absolute path, unless it has a variable without a value.
+fn usable(file: &Path) -> Option<PathBuf> {
+    std::path::absolute(file).ok().filter(|file| !file.to_string_lossy().contains("${"))
 }
 
 impl Logging {

@@ -5,36 +5,45 @@
 //! their own as a start does. It writes no file, and takes each port for a moment only. So it may run
 //! beside the server, before a restart.
 
+mod advice;
 mod agents;
 mod contradictions;
 mod env_files;
 mod files;
 mod finding;
+mod java_data;
+mod java_encoding;
+mod java_ports;
 mod java_process;
+mod java_words;
 mod launcher_variables;
 mod limits;
 mod log_files;
 mod logins;
 mod member_certificate;
 mod names;
+mod observation;
 mod parts;
 mod ports;
 mod release_defaults;
 mod replacement;
 mod report;
+mod start_files;
 
 use std::path::Path;
 
 use clap::Parser;
 use log::Level;
 
+use self::advice::Advice;
 use self::finding::{Finding, Severity, error, warning};
 use self::java_process::JavaProcess;
 use self::names::{Addresses, HostWithDnsTimeout};
+use self::observation::{Entrances, Observation};
 pub(super) use self::ports::TakenPort;
 use self::ports::{Listener, OwnServer};
 use self::replacement::Replacement;
-use self::report::Report;
+use self::report::{JavaReport, Report};
 use super::command_line::CommandLine;
 use super::user_process::Directories;
 use crate::common::config::effective::{
@@ -55,7 +64,8 @@ use crate::proto::ServerId;
 
 const AFTER_HELP: &str = "\
 -Dname=value and the variables of zkServer.sh count as they do for a server.
-While Java's server runs with this configuration, its settings, agents and log files are compared.
+While Java's server runs with this configuration, its ports, words, directories and settings
+are compared.
 
 Example:
   zabkeeper check-config conf/zoo.cfg
@@ -63,8 +73,8 @@ Example:
 Exit codes:
   0  all is well
   1  warnings
-  2  errors (the server would not start, a part of it would not work, or a protection of the
-     running Java server would be lost), or wrong arguments";
+  2  errors (the server would not start, a part of it would not work, or it would differ from the
+     running Java server in a way that harms), or wrong arguments";
 
 /// Shows a server's settings, where they come from, and what is wrong with them or with this machine.
 /// Changes nothing. Run it as the user of the server, with its environment.
@@ -79,6 +89,12 @@ struct Args {
     /// Print everything as one JSON object
     #[arg(long)]
     json: bool,
+    /// Accept an intended difference from the running Java server, such as port:9999
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    accept: Vec<String>,
+    /// Only print what this process offers, which runs with the configuration. For the rehearsal.
+    #[arg(long, hide = true)]
+    observe: Option<u32>,
 }
 
 /// A wrong file in place of `zoo.cfg` has a warning for each line.
@@ -99,13 +115,27 @@ pub fn run(args: impl IntoIterator<Item = String>) -> ExitCode {
     let args = Args::parse_from(line.for_clap("zabkeeper check-config"));
     // The library reads only the environment. If it cannot be set, a login says so.
     let _ = krb5_conf::set_environment(&line.system);
-    let report = examine(&args.conf, &line);
+    if let Some(id) = args.observe {
+        let (configuration, _) = read(&args.conf, &line.system);
+        let seen = Observation::of(id, &Entrances::of(&configuration.server));
+        return print(&format!("{:#}\n", seen.json()), ExitCode::ExecutionFinished);
+    }
+    let mut report = examine(&args.conf, &line);
+    for name in &args.accept {
+        finding::accept(&mut report.findings, name.trim());
+    }
+    report.findings.sort_by_key(|finding| finding.severity);
+    report.findings.dedup();
     let code = match report.findings.first().map(|worst| worst.severity) {
         Some(Severity::Error) => ExitCode::InvalidInvocation,
         Some(Severity::Warning) => ExitCode::UnexpectedError,
         Some(Severity::Note) | None => ExitCode::ExecutionFinished,
     };
-    let printed = console::print(&if args.json { report.json() } else { report.text(args.all) });
+    print(&if args.json { report.json() } else { report.text(args.all) }, code)
+}
+
+fn print(text: &str, code: ExitCode) -> ExitCode {
+    let printed = console::print(text);
     // Exit code 1 would say that there are only warnings.
     printed.map_or_else(|error| console::fail(error, ExitCode::InvalidInvocation), |()| code)
 }
@@ -119,7 +149,8 @@ fn examine(file: &str, line: &CommandLine) -> Report {
             file: file.to_owned(),
             subject,
             options: Vec::new(),
-            java_process: None,
+            listeners: Vec::new(),
+            java: None,
             findings,
         };
     }
@@ -144,18 +175,24 @@ fn examine(file: &str, line: &CommandLine) -> Report {
     findings.extend(ports::taken(&listeners, &own));
     findings.extend(agents::check(&line.agents, &listeners, &own));
     let running = own.process(&listeners);
-    let java = running.and_then(JavaProcess::read);
-    if let Some(java) = &java {
-        let (configuration, options) = (&configuration, &options);
-        findings.extend(Replacement { file: own.file, configuration, options, line, java }.check());
+    let mut java = running.and_then(JavaProcess::read);
+    if let Some(java) = &mut java {
+        if java.unread.is_empty() {
+            // Java's open files show what its logging configuration really asks for.
+            findings.retain(|finding| finding.name.as_deref() != Some(log_files::LOG_FILES));
+        }
+        findings.extend(compare(java, file, line, &configuration));
     } else if running.is_none() && configuration.server.data_dir.join(VERSION_DIR).exists() {
         let text = "no server was found on these data. Before you replace a Java server, run this check \
                     while it runs, so that its flags are compared";
         findings.push(finding::note(text));
     }
+    findings.extend(check_start_files(
+        &configuration,
+        java.as_ref(),
+        Advice { file: own.file, line },
+    ));
     findings.extend(parts::check(&configuration, time::wall_ms()));
-    findings.sort_by_key(|finding| finding.severity);
-    findings.dedup();
     let subject = match &configuration.quorum {
         None => "a standalone server".to_owned(),
         Some(_) => {
@@ -163,7 +200,59 @@ fn examine(file: &str, line: &CommandLine) -> Report {
             format!("server {id} of an ensemble of {}", members.len())
         }
     };
-    Report { file: file.to_owned(), subject, options, java_process: java.map(|it| it.id), findings }
+    let java = java.as_ref().map(JavaReport::of);
+    Report { file: file.to_owned(), subject, options, listeners, java, findings }
+}
+
+/// Observes Java's server, and compares it with ours. `own` is the configuration as we read it here.
+fn compare(
+    java: &mut JavaProcess,
+    file: &str,
+    line: &CommandLine,
+    own: &Configuration,
+) -> Vec<Finding> {
+    // From our directory, `myid` and the members may be missing, and with them the ports.
+    let path =
+        std::path::absolute(file).map_or(file.to_owned(), |it| it.to_string_lossy().into_owned());
+    let read = |host: &dyn HostEnvironment| {
+        Configuration::from_args_on(std::slice::from_ref(&path), &line.system, host).ok()
+    };
+    let whole = read(&HostWithDnsTimeout).or_else(|| read(&*java));
+    let configuration = whole.as_ref().unwrap_or(own);
+    java.observe(&configuration.server);
+    let options = &effective_options(configuration, &written(Some(file), line));
+    let members = members(configuration);
+    let me = members.iter().find(|member| Some(member.id) == configuration.server_id);
+    let addresses = names::look_up(hosts(configuration, me.cloned().as_slice()));
+    let mut listeners = ports::listeners(configuration, me, &addresses);
+    let file = Path::new(file);
+    listeners.extend(agents::listeners(&line.agents, file));
+    let listeners = whole.is_some().then_some(listeners.as_slice());
+    Replacement { file, configuration, options, listeners, line, java }.check()
+}
+
+/// Without a server to replace, the start may be in the foreground, which needs no such file.
+fn check_start_files(
+    configuration: &Configuration,
+    java: Option<&JavaProcess>,
+    advice: Advice<'_>,
+) -> Vec<Finding> {
+    let server = &configuration.server;
+    let Some(java) = java else {
+        let findings = start_files::check(server, &[], advice).into_iter();
+        return findings
+            .map(|it| Finding { severity: it.severity.max(Severity::Warning), ..it })
+            .collect();
+    };
+    let mut log_dirs = Vec::from_iter(java.log_dir());
+    log_dirs.push(java.directory.join(&server.data_dir).join("logs"));
+    let mut findings = start_files::check(server, &log_dirs, advice);
+    if start_files::log_file().is_none() {
+        findings.push(finding::not_checked(
+            "the start's log and pid file: run this through zkServer.sh",
+        ));
+    }
+    findings
 }
 
 /// The findings that need neither DNS, nor a port, nor a key store. `file` is `None` for the short

@@ -11,13 +11,13 @@ use crate::common::config::{Configuration, QuorumServer};
 use crate::common::net::inet_address::InetAddress;
 use crate::common::net::net_utils::{HostPort, check_free};
 use crate::port_owner::{Owner, port_owner};
-use crate::user_process::{Directories, User, is_started_with};
+use crate::user_process::{Directories, User, is_started_with, server_started_with};
 
 /// A port, and the setting that asks for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Listener {
-    setting: String,
-    address: SocketAddr,
+    pub(super) setting: String,
+    pub(super) address: SocketAddr,
     /// Whether the server does without it if it is taken: the default port of the admin server.
     is_optional: bool,
 }
@@ -30,6 +30,16 @@ impl Listener {
     /// Any port of this address, to find out whether this machine has the address.
     pub(super) fn any_port(ip: IpAddr) -> Listener {
         Listener::new(String::new(), SocketAddr::new(ip, 0))
+    }
+
+    /// Whether only a leader, or only a follower, opens it.
+    pub(super) fn depends_on_role(&self) -> bool {
+        self.setting.contains("port for learners") || self.setting.starts_with("observerMasterPort")
+    }
+
+    /// Whether other members connect to it.
+    pub(super) fn is_of_quorum(&self) -> bool {
+        self.depends_on_role() || self.setting.starts_with("server.")
     }
 
     /// Whether the admin server asks for it.
@@ -185,9 +195,9 @@ impl OwnServer<'_> {
             PortHolder::Own(id) => Some(id),
             PortHolder::Other(_) | PortHolder::Hidden(_) | PortHolder::EndedConnection => None,
         });
-        holder.or_else(|| match self.directories.user()? {
-            User::Certain(id) => Some(id),
-            User::Possible(_) => None,
+        holder.or_else(|| match self.directories.user() {
+            Some(User::Certain(id)) => Some(id),
+            Some(User::Possible(_)) | None => server_started_with(self.file),
         })
     }
 

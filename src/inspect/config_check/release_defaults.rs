@@ -1,9 +1,74 @@
-//! The protections that another release of Java's has by default, and we do not. Pure.
+//! What other releases of Java's do by default, for all that a running server does not show. Pure.
+//!
+//! A release that is not known counts as 3.9.
+
+use std::fmt;
 
 use crate::common::config::{Configuration, SystemProperties};
 
-/// The first two numbers of a version.
-pub(super) type ReleaseLine = (u32, u32);
+#[rustfmt::skip]
+pub(super) const WORDS: [&str; 18] = [
+    "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
+    "srvr", "stat", "stmk", "wchc", "wchp", "wchs",
+];
+
+/// The three numbers of a version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Release(u32, u32, u32);
+
+impl Release {
+    /// Reads the beginning of a text such as `3.8.0-${mvngit.commit.id}, built on`.
+    pub(super) fn parse(text: &str) -> Option<Release> {
+        let mut numbers = text.split(|letter: char| !letter.is_ascii_digit()).map(str::parse);
+        Some(Release(numbers.next()?.ok()?, numbers.next()?.ok()?, numbers.next()?.ok()?))
+    }
+
+    pub(super) fn line(self) -> (u32, u32) {
+        (self.0, self.1)
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}", self.0, self.1, self.2)
+    }
+}
+
+pub(super) fn has_word(release: Option<Release>, word: &str) -> bool {
+    release.is_none_or(|release| match word {
+        "dirs" => release >= Release(3, 5, 1),
+        "hash" => release >= Release(3, 6, 0),
+        _ => true,
+    })
+}
+
+/// Whether a word is allowed without a whitelist, which came with 3.4.10 and 3.5.3.
+pub(super) fn allows_by_default(release: Option<Release>, word: &str) -> bool {
+    match release {
+        Some(Release(3, 4, 10..)) => !["wchc", "wchp"].contains(&word),
+        Some(release) => release < Release(3, 5, 3),
+        None => false,
+    }
+}
+
+/// `written` is the value of `admin.enableServer`.
+pub(super) fn has_admin_port(release: Option<Release>, written: Option<&str>) -> bool {
+    match release.map(Release::line) {
+        Some(line) if line < (3, 5) => false,
+        Some(line) if line >= (3, 10) => written.is_some_and(|it| it.eq_ignore_ascii_case("true")),
+        _ => written != Some("false"),
+    }
+}
+
+/// Whether the admin port has the commands `snapshot` and `restore`.
+pub(super) fn has_transfers(release: Option<Release>) -> bool {
+    release.is_none_or(|release| release.line() >= (3, 9))
+}
+
+/// Whether a multiRead may be of any size. Releases before 3.6 lack the operation.
+pub(super) fn has_unlimited_multi_read(release: Release) -> bool {
+    (Release(3, 6, 0)..Release(3, 9, 7)).contains(&release)
+}
 
 /// A setting that gives us the behaviour of that release.
 pub(super) struct LostDefault {
@@ -11,25 +76,24 @@ pub(super) struct LostDefault {
     pub(super) value: bool,
     /// What Java's server has.
     pub(super) what: &'static str,
-    /// Whether we would open a port, or admit a certificate that Java knows to be revoked.
+    /// Whether we would admit a certificate that Java knows to be revoked.
     pub(super) is_grave: bool,
 }
 
 /// The release of a file such as `lib/zookeeper-3.10.0.jar`.
-pub(super) fn release_of_jar(path: &str) -> Option<ReleaseLine> {
+pub(super) fn release_of_jar(path: &str) -> Option<Release> {
     let version = path.strip_suffix(".jar")?.rsplit('/').next()?.rsplit_once("zookeeper-")?.1;
-    let mut numbers = version.split('.').map(str::parse);
-    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+    Release::parse(version)
 }
 
 /// `java` has the flags of Java's server. A key that the operator has set is a decision, and no loss.
 pub(super) fn lost(
-    release: ReleaseLine,
+    release: Release,
     java: &SystemProperties,
     ours: &Configuration,
 ) -> Vec<LostDefault> {
-    let (server, is_3_10) = (&ours.server, release >= (3, 10));
-    let has_admin = server.admin.is_enabled;
+    let server = &ours.server;
+    let is_3_10 = release.line() >= (3, 10);
     let has_quorum_tls =
         ours.quorum.as_ref().is_some_and(|it| it.ssl_quorum || it.port_unification);
     let mut lost = Vec::new();
@@ -41,12 +105,6 @@ pub(super) fn lost(
             lost.push(LostDefault { key, value, what, is_grave });
         }
     };
-    if has_admin && (is_3_10 || release < (3, 5)) {
-        add("admin.enableServer", false, "a closed admin port", true);
-    } else if has_admin && release < (3, 9) {
-        add("admin.snapshot.enabled", false, "an admin port without downloads of the data", false);
-        add("admin.restore.enabled", false, "an admin port without uploads of data", false);
-    }
     if is_3_10 && has_quorum_tls {
         add(
             "ssl.quorum.allowReverseDnsLookup",

@@ -4,87 +4,242 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::advice::{Advice, service_file};
 use super::env_files::{self, VARIABLES};
-use super::finding::{Finding, error, note, warning};
+use super::finding::{Finding, Fix, Severity, error, not_checked, note, warning};
+use super::java_data::{self, DIRECTORY_KEYS};
+use super::java_ports::{Ports, port_name};
 use super::java_process::JavaProcess;
-use super::log_files;
+use super::java_words::{self, WHITELIST};
+use super::log_files::{self, LOG_FILES};
+use super::ports::Listener;
 use super::release_defaults::{self, LostDefault};
+use super::{java_encoding, start_files};
 use crate::admin::Agent;
 use crate::command_line::CommandLine;
 use crate::common::config::effective::{Effect, EffectiveOption, Source};
 use crate::common::config::jvm_properties::Process;
 use crate::common::config::{
-    Configuration, HIDDEN, HostEnvironment, JavaSetting, LoggingSettings, Machine, is_member_key,
-    is_secret_key,
+    Configuration, HIDDEN, HostEnvironment, JavaSetting, LoggingSettings, Machine,
+    SystemProperties, is_member_key, is_secret_key, options,
 };
+use crate::common::text::java_number::decode_long;
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
+
+/// The properties that must be the same on all members, with their defaults.
+const SHARED: [(&str, &str); 3] = [
+    ("jute.maxbuffer", "1048575"),
+    ("zookeeper.extendedTypesEnabled", "false"),
+    ("zookeeper.DigestAuthenticationProvider.digestAlg", "SHA1"),
+];
+/// Settings that name a file, whatever the table of options says.
+const FILE_SETTINGS: [&str; 6] = [
+    "dynamicConfigFile",
+    "java.security.auth.login.config",
+    "java.security.krb5.conf",
+    "javax.net.ssl.keyStore",
+    "javax.net.ssl.trustStore",
+    "jdk.net.hosts.file",
+];
+/// Java sets these properties by itself when it has a TLS port.
+const SET_BY_JAVA: [&str; 2] = ["zookeeper.authProvider.x509", "zookeeper.serverCnxnFactory"];
 
 /// Our side and Java's.
 pub(super) struct Replacement<'a> {
     pub(super) file: &'a Path,
     pub(super) configuration: &'a Configuration,
     pub(super) options: &'a [EffectiveOption],
+    /// `None` if the configuration is refused, so that some may be missing.
+    pub(super) listeners: Option<&'a [Listener]>,
     pub(super) line: &'a CommandLine,
     pub(super) java: &'a JavaProcess,
 }
 
 impl Replacement<'_> {
-    /// All that the Java server has and ours would lack.
+    /// All in which our server would differ from Java's.
     pub(super) fn check(&self) -> Vec<Finding> {
-        let (java, id) = (self.java, self.java.id);
+        let java = self.java;
+        let id = java.id;
+        let server = &self.configuration.server;
         let unread =
             |what| warning(format!("cannot compare all of Java's server (process {id}): {what}"));
         let mut findings: Vec<Finding> = java.unread.iter().map(unread).collect();
+        findings.extend(java_data::check(java, server, self.advice()));
+        findings.extend(self.ports());
+        findings.extend(java_words::check(java, &server.connections, self.advice()));
+        findings.extend(self.told_settings());
+        findings
+            .extend(SHARED.into_iter().filter_map(|(name, default)| self.shared(name, default)));
         findings.extend(self.settings());
         findings.extend(self.defaults());
         findings.extend(java.flags.agents.iter().flat_map(|flag| self.agent(flag)));
-        findings.extend(self.log());
+        findings.extend(self.log_settings());
+        findings.extend(self.log_files());
+        findings.extend(self.user());
+        if self.configuration.quorum.is_some() {
+            findings.extend(java_encoding::check(java_encoding::find(java).as_deref()));
+        }
         for name in VARIABLES {
             let ours = std::env::var(name).ok();
             if let Some(value) = java.environment.get(name).filter(|it| ours.as_ref() != Some(it)) {
-                let keep = self.in_java_env(&format!("export {name}"), "", value);
-                findings.push(warning(self.lost(name, &format!("the variable {name}"), &keep)));
+                let fix = self.advice().variable(&format!("export {name}"), value);
+                findings.push(self.lost(name, &format!("the variable {name}"), fix).named(name));
             }
         }
         if java.has_file_changed {
-            let text = "Java's configuration file has changed since its start. Lines that were \
-                        removed cannot be compared";
-            findings.push(note(text));
+            findings.push(not_checked(
+                "the earlier lines of Java's configuration file, which has changed since its start",
+            ));
         }
         findings.push(note(format!("compared with the running Java server: process {id}")));
         findings
     }
 
-    fn defaults(&self) -> Vec<Finding> {
-        let Some(release @ (major, minor)) = self.java.release else {
-            return vec![note("no jar tells Java's release, so the defaults of 3.9 are assumed")];
+    fn advice(&self) -> Advice<'_> {
+        Advice { file: self.file, line: self.line }
+    }
+
+    fn ports(&self) -> Vec<Finding> {
+        let Some(ours) = self.listeners else {
+            return vec![not_checked("Java's ports, because the configuration is refused")];
         };
+        let java = self.java;
+        let port = |flag: &String| {
+            Some(Agent::read(flag, &java.directory, Some(self.file)).address()?.port)
+        };
+        let lost_agents = java.flags.agents.iter().filter(|flag| !self.line.agents.contains(flag));
+        let agent_ports = lost_agents.filter_map(port).collect();
+        let admin = &self.configuration.server.admin;
+        Ports { java, ours, admin, agent_ports, advice: self.advice() }.check()
+    }
+
+    fn user(&self) -> Option<Finding> {
+        let own = u64::from(rustix::process::getuid().as_raw());
+        let java = self.java.user.filter(|user| *user != own)?;
+        let text = format!(
+            "Java's server runs as user {java}, and this check as user {own}, who has other rights. \
+             Check and start as Java's user"
+        );
+        Some(warning(text).named("user"))
+    }
+
+    fn defaults(&self) -> Vec<Finding> {
+        let Some(release) = self.java.release else {
+            return vec![not_checked("Java's release. The defaults of 3.9 are assumed")];
+        };
+        let (major, minor) = release.line();
         let finding = |LostDefault { key, value, what, is_grave }| {
             let what = format!("{what} (the default of {major}.{minor})");
-            let text = lost(&what, &self.in_file(key, &value.to_string()));
-            if is_grave { error(text) } else { warning(text) }
+            graded(lost(&what, self.advice().key(key, &value.to_string())), is_grave).named(key)
         };
         let defaults = release_defaults::lost(release, &self.java.flags.system, self.configuration);
-        defaults.into_iter().map(finding).collect()
+        let mut findings = Vec::from_iter(defaults.into_iter().map(finding));
+        let limit = self.configuration.server.system_properties.get("zookeeper.multiRead.maxOps");
+        if release_defaults::has_unlimited_multi_read(release) && limit.is_none() {
+            findings.push(not_checked(
+                "whether clients send a multiRead beyond multiRead.maxOps or \
+                 multiRead.maxResponseBytes, which Java's release allows",
+            ));
+        }
+        findings
+    }
+
+    /// The settings that Java's server has told.
+    fn told_settings(&self) -> Vec<Finding> {
+        let told = &self.java.seen.settings;
+        if told.is_empty() {
+            return vec![not_checked(
+                "Java's effective timeouts and limits, which need the word conf or the admin port. \
+                 Its file was compared instead",
+            )];
+        }
+        let compare = |(key, value): (&&str, &String)| {
+            let is_it = |it: &&EffectiveOption| it.key == *key && it.effect == Effect::InEffect;
+            let ours =
+                self.options.iter().find(is_it)?.value.as_ref().filter(|ours| *ours != value)?;
+            let text =
+                format!("Java's server runs with {key}={value}, and zabkeeper would with {ours}");
+            let finding = warning(text).named(key).kept_by(self.advice().key(key, value));
+            Some(graded(finding, *key == "tickTime" && self.configuration.quorum.is_some()))
+        };
+        // A port that Java lacks has the limit -1.
+        told.iter().filter(|(_, value)| value.parse::<u32>().is_ok()).filter_map(compare).collect()
+    }
+
+    fn shared(&self, name: &str, default: &str) -> Option<Finding> {
+        let key = name.strip_prefix("zookeeper.");
+        let told = self.java.seen.properties.get(name).map(String::as_str);
+        let javas = match key {
+            _ if !self.java.seen.properties.is_empty() => told,
+            Some(key) => self.java.setting(key),
+            None => self.java.flags.system.get(name),
+        };
+        // Both servers ignore a number such as `4M`.
+        let counts = |value: &&str| decode_long(default).is_none() || decode_long(value).is_some();
+        let javas = javas.filter(counts).unwrap_or(default);
+        let ours =
+            self.configuration.server.system_properties.get(name).or(self.line.system.get(name));
+        let ours = ours.filter(counts).unwrap_or(default);
+        let key = key.unwrap_or(name);
+        if ours.eq_ignore_ascii_case(javas) || is_same_value(key, javas, ours) {
+            return None;
+        }
+        let text = format!(
+            "all members need the same -D{name}: Java has {javas}, and zabkeeper would have {ours}"
+        );
+        Some(error(text).named(key).kept_by(self.advice().property(name, javas)))
+    }
+
+    /// Whether a check of its own compares what a setting does.
+    fn has_own_check(&self, key: &str) -> bool {
+        let seen = &self.java.seen;
+        key == WHITELIST
+            || DIRECTORY_KEYS.contains(&key)
+            || SHARED.iter().any(|(name, _)| name.trim_start_matches("zookeeper.") == key)
+            || seen.settings.contains_key(key)
+            || (key == "admin.enableServer" && !seen.listeners.is_empty())
+            || seen
+                .transfers
+                .iter()
+                .any(|(name, is_on)| !is_on && key == format!("admin.{name}.enabled"))
+    }
+
+    /// Java's flags. If its file has changed, also the earlier lines that its properties show.
+    fn java_properties(&self) -> SystemProperties {
+        let mut all = self.java.flags.system.clone();
+        for (name, value) in self.java.seen.properties.iter().filter(|_| self.java.has_file_changed)
+        {
+            let is_hidden = is_secret_key(name) || value.starts_with('*');
+            if name.starts_with("zookeeper.") && !is_hidden && !SET_BY_JAVA.contains(&&**name) {
+                all.set(name, value);
+            }
+        }
+        all
     }
 
     fn settings(&self) -> Vec<Finding> {
         let bytes = Machine.read_file(self.file).ok().flatten().unwrap_or_default();
         let keys = properties::load(&bytes).unwrap_or_default();
-        let flags = self.java.flags.system.iter();
+        let flags = self.java_properties();
         let mut findings =
-            Vec::from_iter(flags.filter_map(|(name, value)| self.flag(name, value, &keys)));
+            Vec::from_iter(flags.iter().filter_map(|(name, value)| self.flag(name, value, &keys)));
         // Java may have been started with another file. The members have checks of their own.
-        for (key, value) in self.java.keys.iter().filter(|(key, _)| !is_member_key(key)) {
-            let (value, property) = (value.trim(), format!("zookeeper.{key}"));
+        let is_compared = |key: &str| !is_member_key(key) && !self.has_own_check(key);
+        for (key, value) in self.java.keys.iter().filter(|(key, _)| is_compared(key)) {
+            let value = &self.resolved(key, value.trim());
+            let property = format!("zookeeper.{key}");
             let is_flag_read = JavaSetting::of_flag(&property, value) != JavaSetting::NotNeeded;
             let flag = self.line.system.get(&property).filter(|_| is_flag_read);
             if let JavaSetting::Works { is_protection } = JavaSetting::of_line(key, value)
                 && !self.is_kept(key, value, keys.get(key).map(|it| it.trim()).or(flag))
             {
-                let text = lost(&format!("{key} in its own file"), &self.in_file(key, value));
-                findings.push(if is_protection { error(text) } else { warning(text) });
+                let what = match is_file_setting(key) {
+                    true => format!("another file for {key}"),
+                    false => format!("{key} in its own file"),
+                };
+                let finding = lost(&what, self.advice().key(key, value));
+                findings.push(graded(finding, is_protection || is_file_setting(key)).named(key));
             }
         }
         findings
@@ -97,38 +252,48 @@ impl Replacement<'_> {
             return None; // The line wins in Java too.
         }
         let ours = key.and_then(|key| Some(keys.get(key)?.trim())).or(self.line.system.get(name));
-        let (text, is_protection) = match JavaSetting::of_flag(name, value) {
+        let key = key.unwrap_or(name);
+        let value = &self.resolved(key, value);
+        let finding = match JavaSetting::of_flag(name, value) {
             JavaSetting::NotNeeded => return None,
-            _ if self.is_kept(key.unwrap_or(name), value, ours) => return None,
-            JavaSetting::Unsupported(why) => {
-                (format!("Java's server has -D{name}: {why}"), self.is_refused(name, value))
-            }
+            _ if self.has_own_check(key) || self.is_kept(key, value, ours) => return None,
+            JavaSetting::Unsupported(why) => graded(
+                warning(format!("Java's server has -D{name}: {why}")),
+                self.is_refused(name, value),
+            ),
             JavaSetting::Works { is_protection } => {
-                let keep = match key {
-                    Some(key) => self.in_file(key, value),
-                    None => self.as_flag(&format!("-D{name}={}", shown(name, value))),
-                };
                 let flag = format!("-D{name}");
-                (self.lost(&flag, &flag, &keep), is_protection)
+                graded(self.lost(&flag, &flag, self.advice().property(name, value)), is_protection)
             }
         };
-        Some(if is_protection { error(text) } else { warning(text) })
+        Some(finding.named(key))
+    }
+
+    /// The value, but for a relative path the file that Java finds from its working directory.
+    fn resolved(&self, key: &str, value: &str) -> String {
+        let path = self.java.directory.join(value);
+        match is_file_setting(key) && path.is_file() {
+            true => path.to_string_lossy().into_owned(),
+            false => value.to_owned(),
+        }
     }
 
     /// Whether our value, or else our default, is Java's. A copy of a file is as good as the file.
     fn is_kept(&self, key: &str, value: &str, ours: Option<&str>) -> bool {
         let Some(ours) = ours else {
             return self.options.iter().any(|option| {
+                let default = option.value.as_deref().unwrap_or_default();
                 option.key == key
                     && matches!(option.source, Source::Default | Source::Derived)
-                    && (option.value.as_deref().unwrap_or_default().eq_ignore_ascii_case(value)
+                    && (default.eq_ignore_ascii_case(value)
+                        || is_same_value(key, value, default)
                         || matches!(option.effect, Effect::NotNeeded(_)))
             });
         };
         let content = |path: &Path| Machine.read_file(path).ok().flatten();
         let path = self.java.directory.join(value);
-        ours == value
-            || path.canonicalize().is_ok_and(|it| Path::new(ours).canonicalize().ok() == Some(it))
+        is_same_value(key, value, ours)
+            || self.java.is_same_file(&path, Path::new(ours))
             || content(&path).is_some_and(|it| content(Path::new(ours)) == Some(it))
     }
 
@@ -159,85 +324,103 @@ impl Replacement<'_> {
             return Vec::new();
         }
         let hidden = format!("{}={HIDDEN}", agent.name);
-        let keep = self.as_flag(if is_secret_key(flag) { &hidden } else { flag });
-        vec![warning(self.lost(flag, &format!("{} at {address}", agent.name), &keep))]
+        let fix = self.advice().flag(flag, if is_secret_key(flag) { &hidden } else { flag });
+        let finding = self.lost(flag, &format!("{} at {address}", agent.name), fix);
+        let is_open = self.java.seen.address_of(Some(address.port)).is_some();
+        vec![graded(finding, is_open).named(port_name(address.port))]
     }
 
-    fn log(&self) -> Vec<Finding> {
-        let (java, server) = (self.java, &self.configuration.server);
+    fn log_settings(&self) -> Vec<Finding> {
+        const DIRECTORY: &str = "zookeeper.log.dir";
+        let java = self.java;
+        let server = &self.configuration.server;
         let mut findings = Vec::new();
         let level = LoggingSettings::of_properties(&java.flags.system).level;
         if let Some(level) = level.filter(|level| *level != log::LevelFilter::Info)
             && server.logging.level.is_none()
         {
-            let keep = self.in_file("log.level", level.as_str());
-            findings.push(warning(lost(&format!("the log level {level}"), &keep)));
+            let fix = self.advice().key("log.level", level.as_str());
+            findings.push(lost(&format!("the log level {level}"), fix).named("log.level"));
         }
-        const DIRECTORY: &str = "zookeeper.log.dir";
-        if let Some(directory) = java.flags.system.get(DIRECTORY)
-            && !self.is_kept(DIRECTORY, directory, server.system_properties.get(DIRECTORY))
-        {
-            let path = java.directory.join(directory);
-            let keep = self.in_java_env("ZOO_LOG_DIR", "", &path.to_string_lossy());
-            findings.push(warning(self.lost(
-                "ZOO_LOG_DIR",
-                &format!("the log directory {directory}"),
-                &keep,
-            )));
+        if let Some(path) = java.log_dir().filter(|path| start_files::can_hold_log(path)) {
+            let path = path.to_string_lossy();
+            if !self.is_kept(DIRECTORY, &path, server.system_properties.get(DIRECTORY)) {
+                let fix = self.advice().variable("ZOO_LOG_DIR", &path);
+                let what = format!("the log directory {path}");
+                findings.push(self.lost("ZOO_LOG_DIR", &what, fix).named("ZOO_LOG_DIR"));
+            }
         }
+        findings
+    }
+
+    fn log_files(&self) -> Vec<Finding> {
+        let java = self.java;
+        let audit = &self.configuration.server.audit;
         let is_audited =
-            server.audit.is_enabled || java.flags.system.boolean("zookeeper.audit.enable", false);
+            audit.is_enabled || java.flags.system.boolean("zookeeper.audit.enable", false);
+        let text = |files: &str| format!("Java's server writes {files}, and this one would not");
+        let mut findings = Vec::new();
+        let mut others = Vec::new();
         for file in &java.written_files {
+            let path = file.to_string_lossy();
             let name = file.file_name().unwrap_or_default().to_string_lossy();
-            let is_audit = name.to_ascii_lowercase().contains("audit");
-            if file.parent().is_some_and(|parent| parent.ends_with(VERSION_DIR))
-                || is_audit && (!is_audited || server.audit.file.is_some())
-            {
+            let is_ours =
+                start_files::log_file().is_some_and(|ours| java.is_same_file(file, &ours));
+            if is_ours || file.parent().is_some_and(|parent| parent.ends_with(VERSION_DIR)) {
                 continue;
             }
-            let text = format!("Java's server writes {}, and this one would not", file.display());
-            let is_of_gc =
-                name.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| word == "gc");
-            findings.push(match is_of_gc {
-                true => note(format!("{text}: there is no garbage collector")),
-                false => warning(format!("{text}. {}", log_files::advice(file, is_audit))),
-            });
+            if name.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| word == "gc") {
+                findings.push(note(format!("{}: there is no garbage collector", text(&path))));
+            } else if !name.to_ascii_lowercase().contains("audit") {
+                others.push(file.clone());
+            } else if is_audited && audit.file.is_none() {
+                let fix = self.advice().key("auditlog.file", &path);
+                findings.push(warning(text(&path)).named("auditlog.file").kept_by(fix));
+            }
+        }
+        if !others.is_empty() {
+            let text =
+                format!("{}. {}", text(&log_files::list(&others)), log_files::advice(&others));
+            findings.push(warning(text).named(LOG_FILES));
         }
         findings
     }
 
     /// A setting that a file has already must not be added: Java does not start with an agent twice.
-    fn lost(&self, name: &str, what: &str, place_and_line: &str) -> String {
-        match env_files::unread(self.file).iter().find(|file| file.sets(name)) {
-            Some(file) => format!(
+    fn lost(&self, name: &str, what: &str, fix: Fix) -> Finding {
+        let unread = env_files::unread(self.file);
+        match unread.iter().find(|file| service_file().is_none() && file.sets(name)) {
+            Some(file) => warning(format!(
                 "Java's server has {what}, which would be lost. It is in {}, which only zkServer.sh reads",
                 file.path.display()
-            ),
-            None => lost(what, place_and_line),
+            )),
+            None => lost(what, fix),
         }
     }
-
-    fn in_file(&self, key: &str, value: &str) -> String {
-        format!("{}: {key}={}", self.file.display(), shown(key, value).replace('\\', "\\\\"))
-    }
-
-    fn as_flag(&self, flag: &str) -> String {
-        let flag = if flag.contains(' ') { format!("'{flag}'") } else { flag.to_owned() };
-        self.in_java_env("SERVER_JVMFLAGS", "$SERVER_JVMFLAGS ", &flag)
-    }
-
-    /// The line of a shell that sets `variable` to `start`, which it expands, and `text`.
-    fn in_java_env(&self, variable: &str, start: &str, text: &str) -> String {
-        let escape = |text: String, special| text.replace(special, &format!("\\{special}"));
-        let text = ['\\', '"', '$', '`'].into_iter().fold(text.to_owned(), escape);
-        format!("{}: {variable}=\"{start}{text}\"", self.file.with_file_name("java.env").display())
-    }
 }
 
-fn lost(what: &str, place_and_line: &str) -> String {
-    format!("Java's server has {what}, which would be lost. To keep it, add to {place_and_line}")
+fn lost(what: &str, fix: Fix) -> Finding {
+    warning(format!("Java's server has {what}, which would be lost")).kept_by(fix)
 }
 
-fn shown<'a>(name: &str, value: &'a str) -> &'a str {
-    if is_secret_key(name) { HIDDEN } else { value }
+fn graded(finding: Finding, is_error: bool) -> Finding {
+    if is_error { Finding { severity: Severity::Error, ..finding } } else { finding }
+}
+
+/// The audit log is relative to the directory of the logs.
+fn is_file_setting(key: &str) -> bool {
+    let is_path = options::find(key).is_some_and(|option| option.kind == "path");
+    FILE_SETTINGS.contains(&key) || (is_path && key != "auditlog.file")
+}
+
+/// Whether two texts give an option the same value, as `0x400000` and `4194304` do.
+fn is_same_value(key: &str, one: &str, other: &str) -> bool {
+    one == other
+        || match options::find(key).map(|option| option.kind) {
+            Some("int" | "long") => {
+                decode_long(one).is_some_and(|it| decode_long(other) == Some(it))
+            }
+            Some("boolean" | "lenient boolean") => one.eq_ignore_ascii_case(other),
+            _ => false,
+        }
 }

@@ -1,10 +1,14 @@
 //! The report as text and as JSON.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
 use super::finding::{Finding, Severity};
+use super::java_encoding;
+use super::java_process::JavaProcess;
+use super::ports::Listener;
 use crate::common::config::effective::{Effect, EffectiveOption, Source};
 
 /// Everything that the check has found.
@@ -15,10 +19,41 @@ pub(super) struct Report {
     /// of 3`.
     pub(super) subject: String,
     pub(super) options: Vec<EffectiveOption>,
-    /// The Java server that was compared.
-    pub(super) java_process: Option<u32>,
+    pub(super) listeners: Vec<Listener>,
+    pub(super) java: Option<JavaReport>,
     /// The worst first.
     pub(super) findings: Vec<Finding>,
+}
+
+/// The Java server that was compared.
+pub(super) struct JavaReport {
+    id: u32,
+    observation: Value,
+    /// For people.
+    facts: Vec<String>,
+}
+
+impl JavaReport {
+    pub(super) fn of(java: &JavaProcess) -> JavaReport {
+        let seen = &java.seen;
+        let words = seen.words.iter().filter(|(_, is_allowed)| **is_allowed).map(|(word, _)| *word);
+        let facts = [
+            ("release", java.release.map(|release| release.to_string())),
+            ("user", java.user.map(|user| user.to_string())),
+            ("working directory", Some(java.directory.display().to_string())),
+            ("encoding", java_encoding::find(java)),
+            (
+                "listens at",
+                Some(Vec::from_iter(seen.listeners.iter().map(ToString::to_string)).join(", ")),
+            ),
+            ("has answered", Some(Vec::from_iter(words).join(", "))),
+        ];
+        let fact = |(name, value): (&str, Option<String>)| {
+            Some(format!("{name} {}", value.filter(|value| !value.is_empty())?))
+        };
+        let facts = facts.into_iter().filter_map(fact).collect();
+        JavaReport { id: java.id, observation: seen.json(), facts }
+    }
 }
 
 /// Wider columns are not aligned.
@@ -53,10 +88,45 @@ impl Report {
         for finding in &self.findings {
             let _ = writeln!(text, "{}: {}", finding.severity.label(), visible(&finding.text));
         }
+        if let Some(java) = &self.java {
+            let _ = writeln!(text, "note: Java's server: {}", visible(&java.facts.join("; ")));
+        }
+        text += &self.advice();
         let count = |severity| self.findings.iter().filter(|one| one.severity == severity).count();
         let (errors, warnings) = (count(Severity::Error), count(Severity::Warning));
         let _ = writeln!(text, "errors: {errors}, warnings: {warnings}");
         text
+    }
+
+    /// The lines that remove findings, by their files.
+    fn lines_to_add(&self) -> BTreeMap<String, Vec<&str>> {
+        let mut settings = BTreeSet::new();
+        let mut files: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for fix in self.findings.iter().filter_map(|finding| finding.fix.as_ref()) {
+            if settings.insert(&fix.setting) {
+                files.entry(fix.file.display().to_string()).or_default().push(&fix.line);
+            }
+        }
+        files
+    }
+
+    /// All lines to add, ready to paste, and the names by which errors can be accepted.
+    fn advice(&self) -> String {
+        let mut lines = Vec::new();
+        for (file, added) in self.lines_to_add() {
+            // With two lines for `dataDir`, Java's script no longer finds its pid file.
+            let how =
+                if file == self.file { "in place of any with the same key" } else { "at its end" };
+            lines.push(format!("Lines for {file}, {how}:"));
+            lines.extend(added.iter().map(|line| format!("  {line}")));
+        }
+        let errors = self.findings.iter().filter(|finding| finding.severity == Severity::Error);
+        let names = BTreeSet::from_iter(errors.filter_map(|finding| finding.name.as_ref()));
+        if !names.is_empty() {
+            lines.push("If a difference is intended, add its option:".to_owned());
+            lines.extend(names.iter().map(|name| format!("  --accept {name}")));
+        }
+        lines.iter().map(|line| visible(line) + "\n").collect()
     }
 
     /// One JSON object.
@@ -64,11 +134,20 @@ impl Report {
         let findings = self
             .findings
             .iter()
-            .map(|finding| json!({"severity": finding.severity.label(), "text": finding.text}));
+            .map(|finding| json!({"severity": finding.severity.label(), "text": finding.text, "name": finding.name}));
+        let listeners = self.listeners.iter().map(|it| {
+            json!({"setting": it.setting, "address": it.address.to_string(), "quorum": it.is_of_quorum()})
+        });
         let report = json!({
             "file": self.file,
             "server": self.subject,
-            "javaProcess": self.java_process,
+            "javaProcess": self.java.as_ref().map(|java| java.id),
+            "javaObserved": self.java.as_ref().map(|java| &java.observation),
+            "javaFacts": self.java.as_ref().map(|java| &java.facts),
+            "listeners": Vec::from_iter(listeners),
+            "linesToAdd": self.lines_to_add(),
+            "advice": self.advice(),
+            "notChecked": Vec::from_iter(self.findings.iter().filter_map(Finding::unchecked)),
             "options": self.options.iter().map(option_json).collect::<Vec<Value>>(),
             "findings": findings.collect::<Vec<Value>>(),
         });
@@ -158,7 +237,8 @@ mod tests {
         let line = |line| Source::File { path: "zoo.cfg".to_owned(), line };
         let unknown = Effect::Mistake("unknown".to_owned());
         Report {
-            java_process: None,
+            listeners: Vec::new(),
+            java: None,
             file: "zoo.cfg".to_owned(),
             subject: "standalone server".to_owned(),
             options: vec![

@@ -417,7 +417,11 @@ fn check_empty(server: &Server, others: &Others, verdict: &mut Verdict) {
     // A new ensemble has a first leader, and no transaction before its first client.
     let had_data = if contents.is_empty() { epoch > 0 } else { epoch > 1 };
     if !place.config.data_dir.exists() {
-        verdict.add(Kind::MissingDirectory, format!("{data_dir} does not exist"));
+        let mut text = format!("{data_dir} does not exist");
+        if place.config.data_dir.is_relative() {
+            text += ". The path is relative, so run this in the server's working directory";
+        }
+        verdict.add(Kind::MissingDirectory, text);
         verdict.repair(Repair::FindData);
     } else if !contents.snapshots.is_empty() && !place.log_dir().exists() {
         // A new server makes the directory of its logs before its first snapshot, which has nothing.

@@ -68,6 +68,12 @@ fn is_enabled(settings: &ConnectionSettings, word: Word) -> bool {
         || whitelist.split(',').map(str::trim).any(|name| name == "*" || name == word.name())
 }
 
+/// Whether a server with these settings answers the word `name`.
+pub fn is_allowed(settings: &ConnectionSettings, name: &str) -> bool {
+    let word = name.as_bytes().try_into().ok().and_then(Word::from_bytes);
+    word.is_some_and(|word| is_enabled(settings, word))
+}
+
 /// The answer to the word at the start of a connection, if there is one. Without `server`, a member
 /// of an ensemble is between two roles.
 pub fn answer(

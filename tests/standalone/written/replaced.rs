@@ -41,7 +41,7 @@ fn script_findings(home: &Home) -> String {
 
 /// Adds the lines that the findings name to their files.
 fn follow_advice(home: &Home, findings: &str) {
-    for advice in findings.lines().filter_map(|line| line.split("To keep it, add to ").nth(1)) {
+    for advice in findings.lines().filter_map(|line| line.split(", add to ").nth(1)) {
         let (file, line) = advice.split_once(": ").unwrap();
         let before = fs::read_to_string(home.path(file)).unwrap_or_default();
         home.write(file, format!("{before}{}\n", line.replace("(hidden)", "super:xyzzy")));
@@ -105,7 +105,7 @@ fn check_config_names_what_the_running_java_server_has_and_its_lines_keep_that()
         ["error: ", "zoo.cfg: audit.enable=true"],
         ["warning: ", "zoo.cfg: snapCount=500"],
         ["warning: ", "zoo.cfg: maxClientCnxns=7"],
-        ["warning: ", "java.env: SERVER_JVMFLAGS=\"$SERVER_JVMFLAGS -Djute.maxbuffer=5000000\""],
+        ["error: ", "java.env: SERVER_JVMFLAGS=\"$SERVER_JVMFLAGS -Djute.maxbuffer=5000000\""],
         ["warning: ", "-Duser.timezone, which would be lost"],
         ["warning: ", "java.env: ZOO_LOG_DIR="],
         ["logs/audit.log, and this one would not", "auditlog.file=/"],
@@ -259,7 +259,7 @@ fn check_config_knows_the_defaults_of_the_running_release() {
     for (version, line) in [
         ("3.10.0", Some(["error: ", "zoo.cfg: admin.enableServer=false"])),
         ("3.9.7", None),
-        ("3.8.6", Some(["warning: ", "zoo.cfg: admin.restore.enabled=false"])),
+        ("3.8.6", Some(["error: ", "zoo.cfg: admin.restore.enabled=false"])),
         ("3.4.14", Some(["error: ", "zoo.cfg: admin.enableServer=false"])),
     ] {
         let home = Home::new();
@@ -272,6 +272,6 @@ fn check_config_knows_the_defaults_of_the_running_release() {
             follow_advice(&home, &findings);
         }
         let (findings, _) = home.findings();
-        assert!(findings.contains("compared with") && !findings.contains("be lost"), "{findings}");
+        assert!(findings.contains("compared with") && findings.contains("errors: 0"), "{findings}");
     }
 }

@@ -1,0 +1,55 @@
+//! The encoding in which a Java server hashes paths for its digests.
+
+use std::fs;
+
+use super::finding::{Finding, not_checked, note, warning};
+use super::java_process::JavaProcess;
+use crate::common::config::{HostEnvironment, Machine};
+use crate::common::os::procfs::Process;
+
+/// `file.encoding`, as the process tells it, or as its JVM derives it.
+pub(super) fn find(java: &JavaProcess) -> Option<String> {
+    let told = java.seen.properties.get("file.encoding").map(String::as_str);
+    match told.or(java.flags.system.get("file.encoding")) {
+        Some("COMPAT") => {}
+        Some(encoding) => return Some(encoding.to_owned()),
+        None if jdk_version(java.id)? >= 18 => return Some("UTF-8".to_owned()),
+        None => {}
+    }
+    let values = ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| java.environment.get(name));
+    let locale = values.into_iter().flatten().find(|value| !value.is_empty());
+    // The C library ignores a locale that is not installed, and maps the files of one that is.
+    let maps = Process::with_id(java.id).text("maps");
+    let is_loaded = maps.contains("/LC_CTYPE") || maps.contains("/locale-archive");
+    match locale.filter(|locale| is_loaded && !["C", "POSIX"].contains(&locale.as_str())) {
+        Some(locale) => Some(locale.split_once('.')?.1.split('@').next()?.to_owned()),
+        None => Some("US-ASCII".to_owned()),
+    }
+}
+
+/// What the encoding means while Java and zabkeeper are members of one ensemble.
+pub(super) fn check(encoding: Option<&str>) -> Option<Finding> {
+    let Some(encoding) = encoding else { return Some(not_checked("Java's encoding")) };
+    let text = |who| {
+        format!(
+            "Java hashes paths in {encoding}. If a path is not ASCII, {who} will count digest \
+             mismatches that mean no harm. To avoid that, first restart Java with -Dfile.encoding=UTF-8"
+        )
+    };
+    match encoding.to_ascii_lowercase().replace(['-', '_', '.'], "").as_str() {
+        "utf8" => None,
+        "ascii" | "usascii" | "ansix341968" | "iso88591" | "latin1" => {
+            Some(note(text("Java's followers of a zabkeeper leader")))
+        }
+        _ => Some(warning(text("the members of a mixed ensemble"))),
+    }
+}
+
+/// The first number in the JDK's file `release`. Java 8 has the number 1, and its `java` in `jre/bin`.
+fn jdk_version(id: u32) -> Option<u32> {
+    let program = fs::read_link(Process::with_id(id).path("exe")).ok()?;
+    let mut homes = program.ancestors().skip(2).take(2);
+    let bytes = homes.find_map(|home| Machine.read_file(&home.join("release")).ok()?)?;
+    let version = str::from_utf8(&bytes).ok()?.split_once("JAVA_VERSION=\"")?.1;
+    version.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
+}

@@ -1,0 +1,192 @@
+//! `Observation`: what a running server of either kind offers, as its sockets and answers show it.
+//!
+//! Only cheap requests that change nothing are sent, and only to the process's own ports for clients
+//! and operators. A port of the quorum would take them for a member's packets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use serde_json::{Map, Value, json};
+
+use super::release_defaults::{self, Release};
+use crate::common::config::ServerConfig;
+use crate::common::net::http_exchange::HttpRequest;
+use crate::common::net::wire::Wire;
+use crate::common::os::procfs::Process;
+use crate::port_owner::listening_addresses;
+
+/// Besides `srvr`. The other words reset something, or visit all watches or sessions.
+const CHEAP_WORDS: [&str; 9] =
+    ["ruok", "conf", "cons", "dirs", "envi", "gtmk", "isro", "mntr", "stat"];
+/// The admin commands that move all data.
+pub(super) const TRANSFERS: [&str; 2] = ["snapshot", "restore"];
+/// The names of settings in the word `conf`, and in the admin command `configuration`.
+const SETTINGS: [(&str, Option<&str>); 8] = [
+    ("dataDir", Some("data_dir")),
+    ("dataLogDir", Some("data_log_dir")),
+    ("tickTime", Some("tick_time")),
+    ("maxClientCnxns", Some("max_client_cnxns")),
+    ("minSessionTimeout", Some("min_session_timeout")),
+    ("maxSessionTimeout", Some("max_session_timeout")),
+    ("initLimit", None),
+    ("syncLimit", None),
+];
+/// For all requests to one port.
+const PORT_TIMEOUT: Duration = Duration::from_secs(20);
+const ANSWER_BYTES_MAX: u64 = 4 << 20;
+
+/// What could not be seen is missing.
+#[derive(Debug, Default)]
+pub(super) struct Observation {
+    pub(super) listeners: BTreeSet<SocketAddr>,
+    pub(super) release: Option<Release>,
+    /// Whether each word is allowed.
+    pub(super) words: BTreeMap<&'static str, bool>,
+    /// Whether the admin port offers each of [`TRANSFERS`].
+    pub(super) transfers: BTreeMap<&'static str, bool>,
+    /// By their keys in `zoo.cfg`.
+    pub(super) settings: BTreeMap<&'static str, String>,
+    /// The system properties, which include most keys of `zoo.cfg`. They may hold secrets.
+    pub(super) properties: BTreeMap<String, String>,
+}
+
+/// Where a server is expected to answer in plain text.
+pub(super) struct Entrances {
+    pub(super) client_port: Option<u16>,
+    pub(super) admin_port: Option<u16>,
+    pub(super) command_url: String,
+}
+
+impl Entrances {
+    pub(super) fn of(server: &ServerConfig) -> Entrances {
+        let admin = &server.admin;
+        Entrances {
+            client_port: server.listeners.client_port,
+            admin_port: u16::try_from(admin.server_port).ok().filter(|_| !admin.force_https),
+            command_url: admin.command_url.clone(),
+        }
+    }
+}
+
+impl Observation {
+    pub(super) fn of(id: u32, entrances: &Entrances) -> Observation {
+        let process = Process::with_id(id);
+        let listeners = listening_addresses(&process);
+        let mut seen = Observation { listeners, ..Observation::default() };
+        // In another network, the same address belongs to another program.
+        let network = |process: &Process| fs::read_link(process.path("ns/net")).ok();
+        if network(&process) != network(&Process::own()) {
+            return seen;
+        }
+        if let Some(address) = seen.address_of(entrances.client_port) {
+            seen.ask_words(address);
+        }
+        if let Some(address) = seen.address_of(entrances.admin_port) {
+            seen.ask_admin(address, &entrances.command_url);
+        }
+        seen
+    }
+
+    /// Where to connect to a port, if the process listens there.
+    pub(super) fn address_of(&self, port: Option<u16>) -> Option<SocketAddr> {
+        let mut address = *self.listeners.iter().find(|it| Some(it.port()) == port)?;
+        if address.ip().is_unspecified() {
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        Some(address)
+    }
+
+    fn ask_words(&mut self, address: SocketAddr) {
+        let deadline = Instant::now() + PORT_TIMEOUT;
+        let Some(srvr) = self.ask_word(address, "srvr", deadline) else { return };
+        self.release = srvr.strip_prefix("Zookeeper version: ").and_then(Release::parse);
+        for word in CHEAP_WORDS {
+            // Before 3.6, `mntr` visits all znodes.
+            let is_costly = word == "mntr" && self.release.is_some_and(|it| it.line() < (3, 6));
+            if is_costly || !release_defaults::has_word(self.release, word) {
+                continue;
+            }
+            let answer = self.ask_word(address, word, deadline);
+            let Some(conf) = answer.filter(|_| word == "conf") else { continue };
+            for (key, _) in SETTINGS {
+                let value = conf.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
+                self.settings.extend(value.map(|value| (key, value.to_owned())));
+            }
+        }
+    }
+
+    fn ask_word(
+        &mut self,
+        address: SocketAddr,
+        word: &'static str,
+        deadline: Instant,
+    ) -> Option<String> {
+        let mut wire = connect(address, deadline)?;
+        wire.write_all(word.as_bytes()).ok()?;
+        let mut answer = Vec::new();
+        // Java may reset the connection after its answer.
+        let _ = wire.until(deadline).take(ANSWER_BYTES_MAX).read_to_end(&mut answer);
+        // A server that has too many connections closes this one, and a TLS port sends an alert.
+        answer.first().filter(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace())?;
+        let answer = String::from_utf8_lossy(&answer).into_owned();
+        self.words.insert(word, !answer.starts_with(&format!("{word} is not executed")));
+        Some(answer)
+    }
+
+    fn ask_admin(&mut self, address: SocketAddr, url: &str) {
+        if !url.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return;
+        }
+        let deadline = Instant::now() + PORT_TIMEOUT;
+        let get = |command: &str| {
+            let target = &format!("{url}{command}");
+            let request =
+                HttpRequest { target, host: &address.to_string(), headers: &[], body: None };
+            let response =
+                request.send(&connect(address, deadline)?, deadline, ANSWER_BYTES_MAX).ok()?;
+            (response.status == 200).then(|| String::from_utf8_lossy(&response.body).into_owned())
+        };
+        let Some(links) = get("").filter(|links| links.contains(">ruok<")) else { return };
+        let fields = |command: &str| {
+            let object: Map<String, Value> = serde_json::from_str(&get(command)?).ok()?;
+            let text = |value: Value| value.as_str().map_or(value.to_string(), str::to_owned);
+            let is_answer = object.get("error").is_some_and(Value::is_null);
+            is_answer
+                .then(|| BTreeMap::from_iter(object.into_iter().map(|(key, it)| (key, text(it)))))
+        };
+        self.properties = fields("/system_properties").unwrap_or_default();
+        for command in TRANSFERS {
+            if !links.contains(&format!(">{command}<")) {
+                self.transfers.insert(command, false);
+            } else if !self.properties.is_empty() {
+                let switch = self.properties.get(&format!("zookeeper.admin.{command}.enabled"));
+                self.transfers
+                    .insert(command, switch.is_none_or(|it| it.eq_ignore_ascii_case("true")));
+            }
+        }
+        let mut configuration = fields("/configuration").unwrap_or_default();
+        for (key, field) in SETTINGS {
+            if let Some(value) = field.and_then(|field| configuration.remove(field)) {
+                self.settings.entry(key).or_insert(value);
+            }
+        }
+    }
+
+    /// Without the properties.
+    pub(super) fn json(&self) -> Value {
+        json!({
+            "release": self.release.map(|release| release.to_string()),
+            "listeners": Vec::from_iter(self.listeners.iter().map(SocketAddr::to_string)),
+            "words": self.words,
+            "transfers": self.transfers,
+            "settings": self.settings,
+        })
+    }
+}
+
+fn connect(address: SocketAddr, deadline: Instant) -> Option<Wire> {
+    Wire::connect(&address, deadline.checked_duration_since(Instant::now())?).ok()
+}
