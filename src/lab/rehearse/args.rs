@@ -42,6 +42,12 @@ pub(super) struct RehearseArgs {
     /// Where the copies are kept meanwhile. By default TMPDIR
     #[arg(long, value_name = "DIR")]
     pub work_dir: Option<PathBuf>,
+    /// Accept an intended difference from the running Java server, such as port:9999
+    #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with = "from")]
+    pub accept: Vec<String>,
+    /// For root, where user namespaces are restricted: make the private network, and work as this user
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
     /// Do without a network namespace. All users of this machine can then connect to the copies
     #[arg(long)]
     pub shared_network: bool,

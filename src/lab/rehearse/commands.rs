@@ -24,28 +24,23 @@ fn answer(command: &mut Command) -> anyhow::Result<Value> {
     serde_json::from_slice(&output.stdout).ok().with_context(said)
 }
 
-fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
+pub(super) fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
     value.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-fn text<'a>(value: &'a Value, key: &str) -> &'a str {
+pub(super) fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Also returns the process of the Java server that runs with this file.
-pub(super) fn check_config(
-    conf: &Path,
-    flags: &[String],
-) -> anyhow::Result<(Findings, Option<u32>)> {
-    let answer = answer(own("check-config")?.arg(conf).args(flags)).context("check-config")?;
-    let with = |severity| {
-        let findings =
-            list(&answer, "/findings").iter().filter(|it| text(it, "severity") == severity);
-        Vec::from_iter(findings.map(|finding| text(finding, "text").to_owned()))
-    };
-    let counts = vec![("settings", list(&answer, "/options").len() as u64)];
-    let process = answer.get("javaProcess").and_then(|id| u32::try_from(id.as_u64()?).ok());
-    Ok((Findings { counts, problems: with("error"), warnings: with("warning") }, process))
+pub(super) fn check_config(conf: &Path, options: &[String]) -> anyhow::Result<Value> {
+    answer(own("check-config")?.arg(conf).args(options)).context("check-config")
+}
+
+/// What the process `id` offers, observed as `check-config` observes Java's server.
+pub(super) fn observe(conf: &Path, id: u32, flags: &str) -> anyhow::Result<Value> {
+    let mut command = own("check-config")?;
+    command.arg(conf).arg(format!("--observe={id}")).env("JAVA_TOOL_OPTIONS", flags);
+    answer(&mut command).context("check-config")
 }
 
 /// `server` is a `zoo.cfg` or a data directory.
@@ -61,7 +56,9 @@ pub(super) fn doctor(server: &Path, flags: &[String]) -> anyhow::Result<Findings
     let mut found = Findings { counts, ..Findings::default() };
     for finding in list(server, "/findings") {
         let line = format!("{}: {}", text(finding, "kind"), text(finding, "text"));
-        if text(finding, "severity") != "note" {
+        if is_in_unread_file(finding) {
+            found.warnings.push(line + ". `zabkeeper doctor` has the repair");
+        } else if text(finding, "severity") != "note" {
             found.problems.push(line + ". `zabkeeper doctor` has the repair");
         } else if text(finding, "kind") == "tree-not-built" {
             found.warnings.push(line);
@@ -71,6 +68,18 @@ pub(super) fn doctor(server: &Path, flags: &[String]) -> anyhow::Result<Findings
         found.warnings.extend(logs.iter().zip(logs.iter().skip(1)).filter_map(old_gap));
     }
     Ok(found)
+}
+
+/// Whether a start does without the damaged file, because other files have all that was in it.
+fn is_in_unread_file(finding: &Value) -> bool {
+    match text(finding, "kind") {
+        "old-damage" => true,
+        // A snapshot with a wrong tree has this kind too, and a start would load that one.
+        "broken-snapshot" => {
+            text(finding, "text").contains(": unreadable. Other files have everything")
+        }
+        _ => false,
+    }
 }
 
 /// The doctor accepts a gap that no start reads, because each snapshot from a leader leaves one.

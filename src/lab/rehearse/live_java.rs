@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
-use crate::cluster::JavaServer;
+use crate::cluster::{JavaServer, find_program};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::config::parse_bytes;
 use crate::common::os::procfs::Process;
@@ -43,11 +43,11 @@ impl LiveJava {
 
     /// Its JVM and its jars. The directories of its class path stay out, because their settings name
     /// the live server's log files.
-    pub(super) fn release(&self) -> anyhow::Result<JavaServer> {
+    pub(super) fn release(&self, not_checked: &mut Vec<String>) -> anyhow::Result<JavaServer> {
         // Otherwise any user could make root run a program.
         ensure!(
-            self.process.status().number("Uid:") == Process::own().status().number("Uid:"),
-            "Java's server belongs to another user. Run this as that user, or name the release with --java"
+            self.process.status().number("Uid:") == Process::own_thread().status().number("Uid:"),
+            "Java's server belongs to another user. Run this as that user, or as root with --user NAME"
         );
         let mut jars = Vec::new();
         for entry in self.class_path.split(':').map(|entry| self.directory.join(entry)) {
@@ -58,12 +58,31 @@ impl LiveJava {
             }
         }
         jars.retain(|jar| jar.extension().is_some_and(|it| it == "jar") && jar.is_file());
-        let java = fs::read_link(self.process.path("exe"))?;
+        let mut java = fs::read_link(self.process.path("exe"))?;
+        if !java.is_file() {
+            java = self.updated_jvm(&java).context(
+                "the JVM of the running server was removed. Put another `java` on the PATH",
+            )?;
+            not_checked.push(format!(
+                "the JVM of the running server, which an update has replaced: the copies ran on {}",
+                java.display()
+            ));
+        }
         ensure!(
-            java.is_file() && !jars.is_empty(),
-            "the JVM or the jars of the running server cannot be found. Name the release with --java"
+            !jars.is_empty(),
+            "the jars of the running server cannot be found. Name the release with --java"
         );
         Ok(JavaServer::of_jars(java, &jars))
+    }
+
+    /// The JVM that a restart would use. `removed` is the link `exe`, to which the kernel adds a mark.
+    fn updated_jvm(&self, removed: &Path) -> Option<PathBuf> {
+        let removed = removed.to_string_lossy();
+        let arguments = self.process.text("cmdline");
+        // The directory of a JDK may have its version in its name.
+        let called = arguments.split('\0').next().filter(|program| program.starts_with('/'));
+        let names = [removed.strip_suffix(" (deleted)"), called, Some("java")];
+        names.into_iter().flatten().find_map(find_program)
     }
 
     /// Its `-Xmx`.

@@ -6,13 +6,17 @@
 //! | [`supervisor`] | runs the rest in a child process, and cleans up however that ends |
 //! | [`steps`] | the order of the work |
 //! | [`commands`] | runs `check-config`, `doctor` and `restore` |
+//! | [`configuration`] | what `check-config` has found |
+//! | [`account`] | lets root work as the server's user |
 //! | [`live_java`] | reads the process of the running Java server |
 //! | [`data_files`], [`resources`] | copy the data, if there is room |
 //! | [`settings`], [`servers`] | start both kinds of server on copies |
-//! | [`trees`], [`way_back`], [`recorded`] | the comparisons |
+//! | [`trees`], [`way_back`], [`trial_start`], [`recorded`] | the comparisons |
 
+mod account;
 mod args;
 mod commands;
+mod configuration;
 mod data_files;
 mod live_java;
 mod recorded;
@@ -23,6 +27,7 @@ mod settings;
 mod steps;
 mod supervisor;
 mod trees;
+mod trial_start;
 mod way_back;
 
 use std::ffi::OsString;

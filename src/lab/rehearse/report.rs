@@ -9,7 +9,7 @@ use crate::common::text::table::aligned;
 
 /// The exit code of a rehearsal that could not run.
 pub(super) const REFUSED: u8 = 2;
-/// Of each list of a step. The JSON has all.
+/// Of each list of a step that compares data. The JSON has all.
 const LINES_SHOWN: usize = 10;
 const NEVER_CHECKED: [&str; 2] = [
     "TLS and SASL handshakes, elections and replication: the copies ran alone, in plain text",
@@ -23,12 +23,13 @@ pub(super) enum Step {
     Files,
     Trees,
     WayBack,
+    Start,
     Replay,
 }
 
 impl Step {
-    const ALL: [Step; 5] =
-        [Step::Configuration, Step::Files, Step::Trees, Step::WayBack, Step::Replay];
+    const ALL: [Step; 6] =
+        [Step::Configuration, Step::Files, Step::Trees, Step::WayBack, Step::Start, Step::Replay];
 
     pub(super) fn name(self) -> &'static str {
         match self {
@@ -36,6 +37,7 @@ impl Step {
             Step::Files => "files",
             Step::Trees => "trees",
             Step::WayBack => "way-back",
+            Step::Start => "start",
             Step::Replay => "replay",
         }
     }
@@ -65,6 +67,14 @@ pub(super) struct Report {
     steps: Vec<(Step, Findings)>,
     pub starts: Vec<Start>,
     pub not_checked: Vec<String>,
+    /// What was observed of the running Java server.
+    pub java_facts: Vec<String>,
+    /// The differences that `--accept` has named.
+    pub accepted: Vec<String>,
+    /// The lines that remove problems and warnings, by their files.
+    pub lines_to_add: Map<String, Value>,
+    /// The same for people.
+    pub advice: String,
     /// Whether the files and settings were compared with a running Java server.
     pub is_beside_java: bool,
     /// Why the rehearsal could not go on. It says nothing about the migration.
@@ -145,12 +155,14 @@ impl Report {
         });
         let mut text = String::new();
         for (title, lines) in [
+            ("The running Java server", self.java_facts.clone()),
             ("Steps", aligned(&steps, |_| false)),
             (
                 "Start time at a low priority, and memory",
                 aligned(&Vec::from_iter(starts), |column| column > 0),
             ),
             ("Not checked", self.all_not_checked()),
+            ("Accepted", self.accepted.clone()),
             ("Warnings", self.lines(|found| &found.warnings)),
             ("To change", self.lines(|found| &found.problems)),
         ] {
@@ -159,15 +171,22 @@ impl Report {
                 text += &format!("{title}:\n{}\n", String::from_iter(lines));
             }
         }
+        if !self.advice.is_empty() {
+            text += &format!("{}\n", self.advice);
+        }
         text + &verdict
     }
 
     fn lines(&self, list: fn(&Findings) -> &Vec<String>) -> Vec<String> {
         let mut lines = Vec::new();
-        for (name, all) in self.steps.iter().map(|(step, found)| (step.name(), list(found))) {
-            lines.extend(all.iter().take(LINES_SHOWN).map(|line| format!("{name}: {line}")));
-            if all.len() > LINES_SHOWN {
-                lines.push(format!("{name}: --json shows {} more", all.len() - LINES_SHOWN));
+        for (step, found) in &self.steps {
+            let name = step.name();
+            let all = list(found);
+            let is_about_settings = matches!(step, Step::Configuration | Step::Start);
+            let shown = if is_about_settings { all.len() } else { LINES_SHOWN };
+            lines.extend(all.iter().take(shown).map(|line| format!("{name}: {line}")));
+            if all.len() > shown {
+                lines.push(format!("{name}: --json shows {} more", all.len() - shown));
             }
         }
         lines
@@ -191,6 +210,9 @@ impl Report {
             "error": self.refusal,
             "steps": Value::from_iter(steps),
             "servers": Value::from_iter(starts),
+            "java": self.java_facts,
+            "accepted": self.accepted,
+            "lines_to_add": self.lines_to_add,
             "not_checked": self.all_not_checked(),
             "own_peak_bytes": Process::own().status().number("VmHWM:").map(|kib| kib << 10),
         })

@@ -9,9 +9,10 @@ use anyhow::{anyhow, ensure};
 use super::data_files::State;
 use super::report::Start;
 use super::settings::SESSION_TIMEOUT_MS;
-use crate::client::ZooKeeper;
+use crate::client::{ZooKeeper, four_letter_word};
 use crate::common::os::procfs::Process;
 use crate::compare::launch::{Implementation, LaunchError, Server, Setup};
+use crate::status::verdict::srvr_field;
 
 /// For a start, a snapshot or an answer. The tree may be huge, and the live server comes first.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(900);
@@ -73,7 +74,7 @@ pub(super) fn start(
 }
 
 /// The exception or error that has ended a server. Other lines may show transactions, with values.
-fn reason(log: &str) -> &str {
+pub(super) fn reason(log: &str) -> &str {
     let is_reason = |line: &&str| {
         ["java.", "Caused by", "Error", "Exception", "Terminating"]
             .iter()
@@ -88,4 +89,10 @@ pub(super) fn session(server: &Server, login: &str) -> anyhow::Result<ZooKeeper>
     let mut session = ZooKeeper::connect(server.endpoint(), SESSION_TIMEOUT_MS, TIMEOUT)?;
     session.auth("digest", login.as_bytes())?;
     Ok(session)
+}
+
+/// The release in a server's answer to `srvr`.
+pub(super) fn told_version(server: &Server) -> Option<String> {
+    let srvr = four_letter_word(server.endpoint(), "srvr", TIMEOUT).ok()?;
+    Some(srvr_field(&srvr, "Zookeeper version")?.split(['-', ',']).next()?.to_owned())
 }

@@ -13,7 +13,7 @@ use crate::compare::launch::Setup;
 const DIGEST_ALG: &str = "DigestAuthenticationProvider.digestAlg";
 const SUPER_DIGEST: &str = "DigestAuthenticationProvider.superDigest";
 /// The keys that decide how the files are read and written.
-const OF_FILES: [&str; 10] = [
+pub(super) const OF_FILES: [&str; 10] = [
     "extendedTypesEnabled",
     "emulate353TTLNodes",
     "snapshot.compression.method",
@@ -56,21 +56,6 @@ impl Settings {
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         self.0.get(&format!("zookeeper.{key}"))
-    }
-
-    /// The flags that must be the same on all members, and that differ from `java`'s.
-    pub(super) fn mismatches(&self, java: &Settings) -> Vec<String> {
-        let digest_alg = format!("zookeeper.{DIGEST_ALG}");
-        let defaults = [
-            ("jute.maxbuffer", "1048575"),
-            ("zookeeper.extendedTypesEnabled", "false"),
-            (&digest_alg, "SHA1"),
-        ];
-        let mismatch = |(name, default)| {
-            let [ours, javas] = [self, java].map(|it| it.0.get(name).unwrap_or(default));
-            (!ours.eq_ignore_ascii_case(javas)).then(|| format!("all members need the same -D{name}: Java has {javas}, and zabkeeper would have {ours}"))
-        };
-        defaults.into_iter().filter_map(mismatch).collect()
     }
 
     fn lines(&self, keys: &[&str]) -> Vec<String> {

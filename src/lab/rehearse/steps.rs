@@ -1,16 +1,18 @@
 //! The steps of a rehearsal, in their order. An error in a step fails it; any other is a refusal.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
+use super::account::Account;
 use super::args::RehearseArgs;
+use super::configuration::Checked;
 use super::data_files::{Directories, State};
 use super::live_java::LiveJava;
 use super::recorded::Recording;
 use super::report::{Findings, Report, Start, Step};
 use super::settings::Settings;
+use super::trial_start::TrialStart;
 use super::{commands, resources, servers, trees, way_back};
 use crate::client::{ZooKeeper, four_letter_word};
 use crate::common::config::jvm_flags::{JvmFlags, SERVER_VARIABLES};
@@ -33,76 +35,105 @@ struct Rehearsal<'a> {
     args: &'a RehearseArgs,
     work: &'a Path,
     source: Source,
+    /// `None` for a backup.
+    checked: Option<Checked>,
     live: Option<LiveJava>,
+    flags: SystemProperties,
     java: (Implementation, Settings),
     ours: (Implementation, Settings),
     /// That of the copies' super user.
     login: String,
 }
 
+/// What the steps in the private network need from the installation.
+struct Examined<'a> {
+    rehearsal: Rehearsal<'a>,
+    state: State,
+    heap_bytes: u64,
+    recorded: Option<(Recording, anyhow::Result<State>)>,
+}
+
 /// Fills the report. `work` is the private directory.
 pub(super) fn run(args: &RehearseArgs, work: &Path, report: &mut Report) -> anyhow::Result<()> {
     resources::yield_to_the_server();
+    let account = args.user.as_deref().map(Account::find).transpose()?;
+    let examined = match &account {
+        Some(account) => account.run_in(work, || examine(args, work, report))?,
+        None => examine(args, work, report)?,
+    };
+    let Some(Examined { rehearsal, state, heap_bytes, recorded }) = examined else { return Ok(()) };
+    if !args.shared_network {
+        isolate_network().context(NO_PRIVATE_NETWORK)?;
+    }
+    if let Some(account) = &account {
+        account.enter()?;
+    }
+    rehearsal.compare_both_ways(&state, heap_bytes, report);
+    rehearsal.try_start(&state, report);
+    if let Some((recording, state)) = recorded {
+        eprintln!("Replaying the recording");
+        let heap_bytes =
+            rehearsal.check_room(state.as_ref().map_or(0, |state| state.plain_bytes))?;
+        report
+            .add(Step::Replay, state.and_then(|it| rehearsal.replay(&recording, &it, heap_bytes)));
+    }
+    Ok(())
+}
+
+const NO_PRIVATE_NETWORK: &str = "no private network for the copies. Where user namespaces are restricted, as on Ubuntu 24.04, run \
+     this command with sudo, and add --user with the name of the server's user. In a container that \
+     forbids that too, add --shared-network if all its users may read the data. The system says";
+
+/// The steps that look at the installation. `None` if they have failed, and no copy is worth a start.
+fn examine<'a>(
+    args: &'a RehearseArgs,
+    work: &'a Path,
+    report: &mut Report,
+) -> anyhow::Result<Option<Examined<'a>>> {
     let read = |file: &Path| Recording::read(file).with_context(|| file.display().to_string());
     let recording = args.recording.as_deref().map(read).transpose()?;
     if recording.is_none() {
         report.not_checked.push("your clients' requests: add --recording".into());
     }
-    let rehearsal = Rehearsal::prepare(args, work, report)?;
+    let Some(rehearsal) = Rehearsal::prepare(args, work, report)? else { return Ok(None) };
 
     eprintln!("Checking the files");
     let files = rehearsal.directories(None)?;
     let state = files.state(None);
     let heap_bytes = rehearsal.check_room(state.as_ref().map_or(0, |state| state.plain_bytes))?;
     if !report.add(Step::Files, rehearsal.check_files(&files, state.as_ref().err())) {
-        return Ok(());
-    }
-    // Before a purge can take those files, and while this process has the user's own rights.
-    let recorded = recording.as_ref().map(|it| (it, rehearsal.state_before(it, report)));
-    if !args.shared_network {
-        isolate_network().context(
-            "no private network for the copies. If all users of this machine may read the data, \
-             add --shared-network. The system says",
-        )?;
-    }
-    rehearsal.compare_both_ways(&state?, heap_bytes, report);
-    if let Some((recording, state)) = recorded {
-        eprintln!("Replaying the recording");
-        let heap_bytes =
-            rehearsal.check_room(state.as_ref().map_or(0, |state| state.plain_bytes))?;
-        report.add(Step::Replay, state.and_then(|it| rehearsal.replay(recording, &it, heap_bytes)));
-    }
-    Ok(())
-}
-
-/// Returns the running Java server, if there is one.
-fn check_configuration(
-    args: &RehearseArgs,
-    flags: &SystemProperties,
-    keys: &BTreeMap<String, String>,
-    report: &mut Report,
-) -> anyhow::Result<Option<LiveJava>> {
-    if args.from.is_some() {
-        report.not_checked.push("the configuration: run check-config beside Java's server".into());
         return Ok(None);
     }
+    // Before a purge can take those files, and while this process has the user's own rights.
+    let before = recording.as_ref().map(|it| rehearsal.state_before(it, report));
+    Ok(Some(Examined { rehearsal, state: state?, heap_bytes, recorded: recording.zip(before) }))
+}
+
+/// Also returns the running Java server, if there is one.
+fn check_configuration(
+    args: &RehearseArgs,
+    report: &mut Report,
+) -> anyhow::Result<(Option<Checked>, Option<LiveJava>)> {
+    if args.from.is_some() {
+        report.not_checked.push("the configuration: run check-config beside Java's server".into());
+        return Ok((None, None));
+    }
     eprintln!("Checking the configuration");
-    let (mut found, process) = commands::check_config(&args.conf, &args.flags())?;
-    let live = process.map(LiveJava::read).transpose()?;
+    let checked = Checked::run(args)?;
+    let mut found = checked.findings();
+    let live = checked.java_process().map(LiveJava::read).transpose()?;
     match &live {
         Some(live) => {
             found.counts.push(("flags", live.flags.system.iter().count() as u64));
-            found.problems.extend(
-                Settings::new(flags, keys).mismatches(&Settings::new(&live.flags.system, keys)),
-            );
             report.is_beside_java = true;
         }
         None => report
             .not_checked
-            .push("Java's flags, and its open log: no Java server runs here".into()),
+            .push("Java's flags, ports, words and open log: no Java server runs here".into()),
     }
+    checked.describe(report);
     report.add(Step::Configuration, Ok(found));
-    Ok(live)
+    Ok((Some(checked), live))
 }
 
 impl Source {
@@ -118,21 +149,25 @@ impl Source {
 }
 
 impl<'a> Rehearsal<'a> {
+    /// `None` if the configuration does not lead to Java's data.
     fn prepare(
         args: &'a RehearseArgs,
         work: &'a Path,
         report: &mut Report,
-    ) -> anyhow::Result<Self> {
+    ) -> anyhow::Result<Option<Self>> {
         let conf = args.conf.display();
         let bytes = Machine.read_file(&args.conf).ok().flatten();
         let keys = properties::load(&bytes.with_context(|| format!("cannot read {conf}"))?);
         let keys = keys.ok().filter(|keys| keys.contains_key("dataDir"));
         let keys = keys.with_context(|| format!("{conf} is no zoo.cfg with a dataDir"))?;
         let flags = JvmFlags::read(SERVER_VARIABLES, args.flags())?.system;
-        let live = check_configuration(args, &flags, &keys, report)?;
+        let (checked, live) = check_configuration(args, report)?;
+        if checked.as_ref().is_some_and(Checked::misses_data) {
+            return Ok(None);
+        }
         let source = Source::find(args, &flags, work)?;
         let java = match (&args.java, &live) {
-            (None, Some(live)) => Implementation::Java(live.release()?),
+            (None, Some(live)) => Implementation::Java(live.release(&mut report.not_checked)?),
             (home, _) => Implementation::java(home.as_deref()).map_err(|error| {
                 anyhow::anyhow!(error.to_string().replace("java:HOME", "--java"))
             })?,
@@ -143,7 +178,7 @@ impl<'a> Rehearsal<'a> {
         let mut password = [0; 16];
         openssl::rand::rand_bytes(&mut password)?;
         let login = format!("super:{}", to_hex(&password));
-        Ok(Rehearsal { args, work, source, live, java, ours, login })
+        Ok(Some(Rehearsal { args, work, source, checked, live, flags, java, ours, login }))
     }
 
     /// Directories that have the state after `last`, or the newest one.
@@ -176,7 +211,8 @@ impl<'a> Rehearsal<'a> {
         let lost = |live: &LiveJava| {
             live.lost_log(&files.log_dir).or_else(|| live.truncated_log(&files.log_dir))
         };
-        if let Some(log) = self.live.as_ref().and_then(lost) {
+        let is_elsewhere = self.checked.as_ref().is_some_and(Checked::accepts_other_directory);
+        if let Some(log) = self.live.as_ref().filter(|_| !is_elsewhere).and_then(lost) {
             found.problems.push(format!(
                 "Java writes to {}, which was removed or truncated. Any restart of this server \
                  loses those transactions. Keep it running until its next snapshot",
@@ -202,7 +238,9 @@ impl<'a> Rehearsal<'a> {
 
     fn compare_both_ways(&self, state: &State, heap_bytes: u64, report: &mut Report) {
         let mut running = None;
-        let found = self.start(&self.java, state, heap_bytes).and_then(|(java, java_start)| {
+        let found = self.start(&self.java, state, heap_bytes).and_then(|(java, mut java_start)| {
+            // Debian's jar has no version in its name.
+            java_start.version = java_start.version.or_else(|| servers::told_version(&java));
             let (ours, our_start) = self.start(&self.ours, state, heap_bytes)?;
             report.starts = vec![java_start, our_start];
             let (session, _) = running.insert((servers::session(&ours, &self.login)?, ours));
@@ -220,6 +258,19 @@ impl<'a> Rehearsal<'a> {
             Ok(found)
         });
         report.add(Step::WayBack, found);
+    }
+
+    fn try_start(&self, state: &State, report: &mut Report) {
+        let Some(checked) = self.checked.as_ref().filter(|_| self.live.is_some()) else { return };
+        if self.args.shared_network {
+            report
+                .not_checked
+                .push("a start with the real ports, which needs a private network".into());
+        } else if report.exit_code() == 0 {
+            eprintln!("Starting zabkeeper with the real ports");
+            let start = TrialStart { args: self.args, flags: &self.flags, checked };
+            report.add(Step::Start, start.run(state, &self.work.join("start")));
+        }
     }
 
     fn compare(&self, java: &Server, ours: &mut ZooKeeper) -> anyhow::Result<Findings> {
