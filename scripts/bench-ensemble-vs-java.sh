@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures ensembles of Java ZooKeeper and of zabkeeper in turn on this machine, started by
 # zkCluster.sh, with fresh data directories. docs/reference/benchmarks.md has the method.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {
@@ -104,7 +105,7 @@ measure_start() {
     # The second start: the first one makes the data directories.
     start_cluster "$kind" 3
     zk_cluster stop >/dev/null
-    began=$EPOCHREALTIME
+    began=$(now_s)
     zk_cluster start --wait 0 >/dev/null
     run_bench first-read --write --server "127.0.0.1:$(port_of 3)" --since "$began"
     record start3 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"
@@ -165,11 +166,11 @@ caught_up() {
     local began=$1 id=$2 goal now
     goal=$(zxid_of "$(with_role leader)")
     while [[ $(zxid_of "$id" || true) != "$goal" ]]; do
-        now=${EPOCHREALTIME/./}
+        now=$(now_us)
         ((now - ${began/./} < 300000000)) || die "node $id has not caught up after 300 s"
         sleep 0.01
     done
-    awk -v a="$began" -v b="$EPOCHREALTIME" 'BEGIN { print b - a }'
+    awk -v a="$began" -v b="$(now_s)" 'BEGIN { print b - a }'
 }
 
 measure_catch_up() {
@@ -181,7 +182,7 @@ measure_catch_up() {
     if wants lagging; then
         zk_cluster stop "$follower" >/dev/null
         run_bench set --count "$lag_txns" --servers "$(others "$follower")"
-        began=$EPOCHREALTIME
+        began=$(now_s)
         zk_cluster start "$follower" --wait 0 >/dev/null
         record lagging "follower $lag_txns txns behind" s less "$kind" "$(caught_up "$began" "$follower")"
     fi
@@ -190,7 +191,7 @@ measure_catch_up() {
         run_bench create --count "$million" --keep --servers "$servers"
         zk_cluster stop "$follower" >/dev/null
         rm -rf "$cluster/$follower/data/version-2"
-        began=$EPOCHREALTIME
+        began=$(now_s)
         zk_cluster start "$follower" --wait 0 >/dev/null
         record empty "empty disk, $million nodes" s less "$kind" "$(caught_up "$began" "$follower")"
     fi

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures three nodes of zabkeeper at a usual size and at ten times that: CPU time per operation, and
 # memory per item.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures top, limit and du at three nodes of zabkeeper with 10,000 sessions, and prints tables in
 # Markdown.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

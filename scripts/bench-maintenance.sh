@@ -2,6 +2,7 @@
 # Measures what clients notice of maintenance, at ensembles of Java ZooKeeper and of zabkeeper on this
 # machine, and prints a table in Markdown.
 # shellcheck disable=SC2016 # Programs of jq, and commands for another shell.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes the run that docs/reference/benchmarks.md shows, and writes its tables and its chart.
 # shellcheck disable=SC2016 # Programs of jq.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Measures what snapshots and crashes cost: on a slow disk, in space, and for clients of a large tree.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {
@@ -79,12 +80,12 @@ measure_follower() {
     local began
     start_cluster "$kind" 3 --conf initLimit=10
     zk_cluster stop 1 >/dev/null
-    await_write 2 "$EPOCHREALTIME"
-    await_write 3 "$EPOCHREALTIME"
+    await_write 2 "$(now_s)"
+    await_write 3 "$(now_s)"
     fill "$follower_mb" "$(others 1)"
     rm -rf "$cluster/1/data/version-2"
     truncate -s 0 "$cluster/1/log"
-    began=$EPOCHREALTIME
+    began=$(now_s)
     start_slow 1
     await_write 1 "$began"
     record follower "$follower_mb MB to first write" s less "$kind" "$(figure '.latency_us.max / 1e6')"
@@ -96,7 +97,7 @@ measure_snapshot() {
     start_cluster "$kind" 1
     zk_cluster stop >/dev/null
     start_slow 1
-    await_write 1 "$EPOCHREALTIME"
+    await_write 1 "$(now_s)"
     fill "$snapshot_mb" "$servers"
     seconds=$(take_snapshot 1)
     record snapshot "$snapshot_mb MB" s less "$kind" "$seconds"
@@ -112,7 +113,7 @@ measure_kills() {
     start_cluster "$kind" 1
     for ((round = 0; round < kills; round++)); do
         zk_cluster start --wait 0 >/dev/null
-        await_write 1 "$EPOCHREALTIME"
+        await_write 1 "$(now_s)"
         zk_cluster kill 1 >/dev/null
     done
     record kills "in use after $kills" MiB less "$kind" "$(du -sm "$cluster/1/data" | cut -f1)"
@@ -138,7 +139,7 @@ measure_million() {
         run_bench outage --servers "$servers" --kill "$(pid_of "$leader")" --warmup 4 --duration 4
         record million failover ms less "$kind" "$(figure .outage_ms)"
         zk_cluster stop >/dev/null
-        began=$EPOCHREALTIME
+        began=$(now_s)
         zk_cluster start --wait 0 >/dev/null
         await_write $((leader % 3 + 1)) "$began"
         record million 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"
@@ -151,10 +152,10 @@ measure_rehearse() {
     for count in $((nodes / 10)) "$nodes"; do
         start_cluster java 1
         run_bench create --count "$count" --keep --servers "$servers"
-        began=$EPOCHREALTIME
+        began=$(now_s)
         report=$("$bin" rehearse "$cluster/1/zoo.cfg" --work-dir "$work" --json) ||
             die "the rehearsal has failed: $report"
-        record rehearse "$count nodes" s less "$kind" "$(figure "$EPOCHREALTIME - $began")"
+        record rehearse "$count nodes" s less "$kind" "$(figure "$(now_s) - $began")"
         record rehearse "$count nodes, own memory" MiB less "$kind" "$(figure '.own_peak_bytes / 1048576')"
     done
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures export, import, diff and a partial restore with three nodes of zabkeeper, at two sizes, and
 # the start of a temporary server.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {
@@ -68,13 +69,14 @@ measure() {
 
 # Microseconds from the start of a temporary server until a shell has created a znode there.
 first_write_us() {
-    local start=${EPOCHREALTIME//[.,]/} line
+    local start line
+    start=$(now_us)
     coproc server { exec "$bin" server --temporary 2>/dev/null; }
     local pid=$!
     read -r line <&"${server[0]}"
     [[ $line =~ 127\.0\.0\.1:[0-9]+ ]] || die "the temporary server does not start"
     "$bin" cli -server "${BASH_REMATCH[0]}" create /first >/dev/null 2>&1 || die "the first write has failed"
-    echo $((${EPOCHREALTIME//[.,]/} - start))
+    echo $(($(now_us) - start))
     kill "$pid"
     wait "$pid"
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures Java ZooKeeper and zabkeeper in turn on this machine, with fresh data directories, and
 # the machine's bare limits beside them. docs/reference/benchmarks.md has the method.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

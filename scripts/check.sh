@@ -5,6 +5,7 @@
 #   scripts/check.sh [--quick] [--no-install]
 #
 # --quick leaves out the documentation and the dependencies.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/setup.sh

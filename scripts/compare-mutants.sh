@@ -5,6 +5,7 @@
 #   compare-mutants.sh [--left SIDE] [PATCH...]
 # SIDE is as for zabkeeper compare: java when ZOOKEEPER_HOME is set, else the unbroken zabkeeper.
 # CARGO_TARGET_DIR of the copy is kept in target/mutants, so that a second run is fast.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -eu
 case "${1:-}" in
     '' | --left | [!-]*) ;;

@@ -4,6 +4,7 @@
 #   scripts/draw-faults.sh FILE
 #
 # Example: scripts/draw-faults.sh faults.json >docs/images/faults.svg
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' "$0"; }

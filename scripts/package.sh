@@ -20,6 +20,7 @@
 # last commit counts.
 #
 # Example: scripts/package.sh --only debian --binary target/optimized/zabkeeper --output dist
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 # The same permissions and the same order of names, whoever builds.
 umask 022
@@ -178,7 +179,7 @@ linked_crates() ( # FEATURES
 install_scripts() { # DIRECTORY
   mkdir -p "$1"
   install -m 755 "$top"/scripts/zk*.sh "$top/scripts/soak.sh" "$1"
-  chmod 644 "$1/zkEnv.sh"
+  chmod 644 "$1/zkEnv.sh" "$1/zkServiceEnv.sh"
 }
 
 install_completions() { # SHARE_DIRECTORY

@@ -2,6 +2,7 @@
 # Shows where a server's time goes, per operation: CPU by stage, by function and by system call, and
 # how often threads sleep, wake others, enter the kernel and allocate.
 # docs/internals/profiling.md describes the method.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {
@@ -163,9 +164,9 @@ sample() {
 count() {
     local attempt begin
     for attempt in 1 2 3; do
-        begin=$EPOCHREALTIME
+        begin=$(now_s)
         if sample attach "$1" "$2"; then
-            done_ops=$(awk -v ops="$done_ops" -v from="$begin" -v to="$EPOCHREALTIME" -v seconds="$2" \
+            done_ops=$(awk -v ops="$done_ops" -v from="$begin" -v to="$(now_s)" -v seconds="$2" \
                 'BEGIN { printf "%d", ops * seconds / (to - from) }')
             return 0
         fi

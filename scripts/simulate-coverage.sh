@@ -5,6 +5,7 @@
 #   scripts/simulate-coverage.sh [SEEDS]      500 by default
 #
 # Prints a row for each folder, and writes the lines with their counts to target/coverage/lines.txt.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 # cargo calls this script in place of rustc for the crates of this repository. So the others need

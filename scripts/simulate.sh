@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs seeds of the simulator; see docs/internals/simulator.md.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/setup.sh

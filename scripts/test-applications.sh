@@ -30,6 +30,7 @@
 # Environment: ZABKEEPER names the binary; without it a release build is made. ZOOKEEPER_HOME and
 # CARGO_TARGET_DIR as for scripts/test.sh. The programs come from Maven Central into target/applications,
 # and run in TMPDIR.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/binary.sh

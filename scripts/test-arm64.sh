@@ -9,6 +9,7 @@
 #
 # The exit code is 0 if all has passed. Environment: ZABKEEPER names this processor's binary; without it
 # a release build is made. CARGO_TARGET_DIR as for cargo.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 root="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/binary.sh

@@ -16,6 +16,7 @@
 # Exit codes: 0 all has passed; 2 wrong usage, or a tool is missing; any other means a failure.
 # Environment: ZABKEEPER names the binary; without it the archive is built. ZOOKEEPER_HOME and
 # CARGO_TARGET_DIR as for scripts/test.sh.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 root="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd -P)"
 # shellcheck source=scripts/lib/binary.sh

@@ -30,6 +30,7 @@
 # a minute or two, once. The run fails if one cannot be built. A copy without the git history leaves
 # them out, except in CI.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 # shellcheck source=scripts/lib/setup.sh
@@ -145,7 +146,7 @@ note_times() { # FILE
   local line
   while IFS= read -r line; do
     printf '%s\n' "$line"
-    printf '%s %s\n' "${EPOCHREALTIME/,/.}" "$line" >&3
+    printf '%s %s\n' "$(now_s)" "$line" >&3
   done 3>"$1"
 }
 

@@ -2,9 +2,10 @@
 # Removes logs and snapshots that newer snapshots make superfluous: Java's bin/zkCleanup.sh. See
 # docs/reference/commands.md.
 
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
-. "$ZOOBINDIR/zkEnv.sh"
+. "$ZOOBINDIR/zkEnv.sh" || exit 2
 
 # The help needs no configuration.
 for argument in "$@"; do

@@ -2,9 +2,10 @@
 # Runs an ensemble on this machine: `zabkeeper cluster`. See --help.
 # In a source tree, --install first gets a JRE and Java's ZooKeeper.
 
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
-. "$ZOOBINDIR/zkEnv.sh"
+. "$ZOOBINDIR/zkEnv.sh" || exit 2
 
 has_cluster_command() { "$ZABKEEPER_BIN" cluster --help >/dev/null 2>&1; }
 

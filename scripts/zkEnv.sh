@@ -11,6 +11,12 @@
 #
 # Example: ZOOBINDIR=/usr/share/zookeeper/bin; . "$ZOOBINDIR/zkEnv.sh"; echo "$ZOOCFG"
 
+if [ -z "${BASH_VERSION:-}" ]; then
+  echo "zkEnv.sh needs bash. Run the script that sources it with bash." >&2
+  exit 2
+fi
+set +o posix # Under the name sh, bash 4 has no <(...).
+
 if ! (return 0 2>/dev/null); then # Run, not sourced.
   sed -n -E '/^$/q; /^#!|^# shellcheck/d; s/^# ?//p' "$0"
   exit 0

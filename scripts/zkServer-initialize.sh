@@ -6,9 +6,10 @@
 # the server looks for it; a directory that cannot be made ends the script; --help has an example,
 # and ends with code 0.
 
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
-. "$ZOOBINDIR/zkEnv.sh"
+. "$ZOOBINDIR/zkEnv.sh" || exit 2
 
 print_usage() {
   printf 'usage: %s <parameters>

@@ -11,13 +11,16 @@
 # - A server that belongs to another user counts as running, and "stop" says that it cannot end it.
 # - A pid file counts only if its process is a server, so "stop" signals no other program.
 # - "start" appends to the log, which Java's empties. The server limits its size.
+# - Called with sh, it starts again with bash. It ends with code 2 if zkEnv.sh fails.
 # - "--help" explains the commands.
 # - "check-config" shows the settings that a start would have, and what is wrong with them.
 # - "rehearse" tries the migration from Java with these settings.
 
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+all_arguments=" $*" # zkEnv.sh takes "--config" and the next one away.
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
-. "$ZOOBINDIR/zkEnv.sh"
+. "$ZOOBINDIR/zkEnv.sh" || exit 2
 
 usage() {
   echo "Usage: $0 [--config <conf-dir>] {start|start-foreground|stop|version|restart|status|print-cmd|check-config|rehearse}" >&2
@@ -38,6 +41,9 @@ Usage: $0 [--config DIR] COMMAND [CONFIG]
                     "zabkeeper check-config" may follow, such as --all and --json
   rehearse          try the migration from Java on copies of the data. The options of
                     "zabkeeper rehearse" may follow, such as --recording FILE
+
+Both checks are for a start by this script. Beside Debian's package of Java's server they are for
+a start by zabkeeper's Debian service. "--start script" or "--start service" chooses.
 
 CONFIG is a path, or the name of a file in DIR; by default $ZOOCFG.
 
@@ -165,9 +171,36 @@ warn_about_limits() {
   warn_if_low "the limit of open files (ulimit -Hn)" "$(ulimit -Hn)" 1 "client connections"
 }
 
+is_beside_debians_java() {
+  [[ "$ZOOCFGDIR" -ef /etc/zookeeper/conf && -f "$ZOOCFGDIR/environment" && -f /etc/init.d/zookeeper ]]
+}
+
+warn_about_service_flags() {
+  local file
+  is_beside_debians_java || return 0
+  for file in "$ZOOCFGDIR/environment" /etc/default/zookeeper; do
+    if grep -qsE '^[^#]*-(D|javaagent:)' "$file"; then
+      echo "Warning: this start does not read the flags in $file. See: $0 check-config --start script" >&2
+    fi
+  done
+}
+
 is_running() { # PID
+  local status
+  status="$(cat "/proc/$1/status" 2>/dev/null)"
+  # Without an init nobody reaps a zombie. Its ports are free when its other threads have ended too.
+  if [[ "$status" == *$'\nState:\tZ'* && "$status" == *$'\nThreads:\t1\n'* ]]; then
+    return 1
+  fi
   # A process of another user cannot be signalled.
   kill -0 "$1" 2>/dev/null || [ -d "/proc/$1" ]
+}
+
+is_own_config() { # PID ARGUMENT
+  case "$2" in
+    /*) [ "$2" -ef "$ZOOCFG" ] ;;
+    *) [ "/proc/$1/cwd/$2" -ef "$ZOOCFG" ] ;;
+  esac
 }
 
 # Whether a process is a server, ours or Java's. The pid file survives a crash of the machine, and
@@ -178,6 +211,8 @@ is_server() { # PID
   while IFS= read -r -d '' word; do
     if [ -z "$program" ]; then
       program="${word##*/}"
+    elif [[ -n "$has_command" ]] && is_own_config "$1" "$word"; then
+      is_found=1 # The binary may have any name.
     elif [[ -n "$is_found$has_command" && "$word" == /* ]]; then
       configs+=("$word")
     elif [[ "$program" == java* && "$word" == org.apache.zookeeper.server.*Main ]]; then
@@ -222,6 +257,7 @@ do_start() {
   fi
   require_binary || { echo SERVER DID NOT START; exit 1; }
   warn_about_limits
+  warn_about_service_flags
   if ! : >>"$_ZOO_DAEMON_OUT"; then
     echo FAILED TO START
     echo "This user cannot write the log there. ZOO_LOG_DIR names another directory." >&2
@@ -252,6 +288,7 @@ do_start() {
 do_start_foreground() {
   require_binary || exit 1
   warn_about_limits
+  warn_about_service_flags
   if [ -n "${ZOO_NOEXEC:-}" ]; then
     "$ZABKEEPER_BIN" server "$ZOOCFG" "${server_flags[@]}"
     exit $?
@@ -420,14 +457,74 @@ name_log_directory() {
   esac
 }
 
-# Changes nothing.
-do_check() { # COMMAND [OPTION...]
+log_of_start() { # USER
+  echo "$ZOO_LOG_DIR/zookeeper-$1-server-${HOSTNAME:-}.out"
+}
+
+# Gives a check the settings of "start", and names the files that it would write.
+prepare_check_of_script() { # CONFIG USER
+  choose_config "$1"
   if [ -n "${ZOO_DATADIR_AUTOCREATE_DISABLE:-}" ]; then
     server_flags+=("-Dzookeeper.datadir.autocreate=false")
   fi
+  ZABKEEPER_LOG_FILE="$(log_of_start "$2")"
+  if [[ -n "${ZOOPIDFILE:-}" || -d "$ZOO_DATADIR" ]]; then
+    export ZABKEEPER_PID_FILE="${ZOOPIDFILE:-$ZOO_DATADIR/zookeeper_server.pid}"
+  fi
+}
+
+# The same for packaging/debian/zookeeper.service, which has neither java.env nor the caller's variables.
+prepare_check_of_service() { # CONFIG
+  unset SERVER_JVMFLAGS JVMFLAGS JAVA_OPTS JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS
+  unset TZ KRB5_CONFIG KRB5CCNAME ZABKEEPER_SOURCED_DIR ZABKEEPER_KEEP_ADMIN_PORT
+  ZOOCFG=/etc/zookeeper/conf/zoo.cfg
+  ZOO_LOG_DIR=/var/log/zookeeper
+  ZOO_LOG4J_PROP=INFO
+  set +u
+  # shellcheck source=scripts/zkServiceEnv.sh
+  . "$ZOOBINDIR/zkServiceEnv.sh" || exit 2
+  choose_config "$1"
+  export JVMFLAGS="$JVMFLAGS -Dzookeeper.root.logger=$ZOO_LOG4J_PROP $JAVA_OPTS"
+  export ZABKEEPER_SERVICE_FILE=/etc/default/zookeeper
+  ZABKEEPER_LOG_FILE="$ZOO_LOG_DIR/zookeeper.log"
+}
+
+# Changes nothing. The configuration is the first argument that is neither an option nor its value.
+do_check() { # ARGUMENT...
+  local config='' options=() start=script user="${USER:-}"
+  if is_beside_debians_java; then start=service; fi
+  while [ "$#" -gt 0 ]; do
+    case "$1" in
+      --start=* | --user=*)
+        set -- "${1%%=*}" "${1#*=}" "${@:2}"
+        continue
+        ;;
+      --start)
+        start="${2:-}"
+        shift
+        ;;
+      --recording | --min-as-recorded | --from | --java | --work-dir | --accept | --user)
+        [ "$1" != --user ] || user="${2:-}"
+        options+=("${@:1:2}")
+        shift
+        ;;
+      -*) options+=("$1") ;;
+      *) if [ -z "$config" ]; then config="$1"; else options+=("$1"); fi ;;
+    esac
+    shift
+  done
+  case "$start" in
+    script) prepare_check_of_script "$config" "$user" ;;
+    service) prepare_check_of_service "$config" ;;
+    *)
+      echo "--start takes script or service." >&2
+      exit 2
+      ;;
+  esac
+  export ZABKEEPER_LOG_FILE
   name_log_directory
   require_binary || exit 2
-  exec "$ZABKEEPER_BIN" "$1" "$ZOOCFG" "${server_flags[@]}" "${@:2}"
+  exec "$ZABKEEPER_BIN" "$command" "$ZOOCFG" "${server_flags[@]}" "${options[@]}"
 }
 
 command="${1:-}"
@@ -451,27 +548,18 @@ case "$command" in
     ;;
   start | start-foreground | stop | restart | status | print-cmd | check-config | rehearse) ;;
   *)
-    # Java's script ends with exit code 0 here too.
     usage
+    # Java's script ends with exit code 0 here. After a check, that code would say that all is well.
+    case "$all_arguments" in
+      *" rehears"* | *" check"*conf*) exit 2 ;;
+    esac
     exit 0
     ;;
 esac
 
 describe_jmx
 if [ "$command" = check-config ] || [ "$command" = rehearse ]; then
-  # The configuration is the first argument that is neither an option nor its value.
-  config='' options=() previous=''
-  for argument in "${@:2}"; do
-    if [[ -z "$config" && "$argument" != -* &&
-      ! "$previous" =~ ^--(recording|min-as-recorded|from|java|work-dir)$ ]]; then
-      config="$argument"
-    else
-      options+=("$argument")
-    fi
-    previous="$argument"
-  done
-  choose_config "$config"
-  do_check "$command" "${options[@]}"
+  do_check "${@:2}"
 fi
 choose_config "${2:-}"
 check_data_directories
@@ -487,7 +575,7 @@ if [ ! -w "$ZOO_LOG_DIR" ]; then
   mkdir -p "$ZOO_LOG_DIR"
 fi
 name_log_directory
-_ZOO_DAEMON_OUT="$ZOO_LOG_DIR/zookeeper-${USER:-}-server-${HOSTNAME:-}.out"
+_ZOO_DAEMON_OUT="$(log_of_start "${USER:-}")"
 
 case "$command" in
   start) do_start ;;

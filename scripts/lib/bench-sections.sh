@@ -213,7 +213,8 @@ section_failover() {
 
 sample_failover() {
     select_servers "$work/$kind"
-    local began=$EPOCHREALTIME
+    local began
+    began=$(now_s)
     zk_cluster start --wait 0 >/dev/null
     run_bench first-read --write --server "127.0.0.1:$(port_of 3)" --since "$began"
     ! wants start3 || record start3 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"

@@ -113,7 +113,7 @@ start_server() {
         find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -verbose:gc -XX:+ExitOnOutOfMemoryError
         command=("${java_command[@]}")
     fi
-    started=$EPOCHREALTIME started_kind=$kind
+    started=$(now_s) started_kind=$kind
     "${command[@]}" "$dir/zoo.cfg" >>"$dir/server.log" 2>&1 &
     echo "$! $! $port" >"$dir/process"
     select_servers "$dir"

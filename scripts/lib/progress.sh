@@ -1,7 +1,19 @@
-# Sourced: shows that a long step is still running.
+# Sourced: tells the time, and shows that a long step is still running.
 # shellcheck shell=bash
 
 progress_interval_s=30
+
+# Seconds since 1970, with six decimals. Only bash 5 has the variable, which saves starting a program.
+now_s() {
+  local now="${EPOCHREALTIME:-$(date +%s.%6N)}"
+  echo "${now/,/.}"
+}
+
+now_us() {
+  local now
+  now="$(now_s)"
+  echo "${now/./}"
+}
 
 # Writes a line to stderr at each interval, until its input ends. So it ends with its caller, even with
 # one that is killed.

@@ -68,6 +68,18 @@ ensure_jmx_exporters() { # TARGET_DIR
   ensure_jmx_exporter "$1" 0.20.0 && ensure_jmx_exporter "$1" 1.0.1
 }
 
+# The shell of RHEL 8.
+ensure_old_bash() { # TARGET_DIR
+  conda_packages "$1/bash-4.4" bash=4.4
+}
+
+# A fresh Debian, and one in which Debian's own Java server is installed. mmdebstrap starts no service.
+ensure_debian_trees() { # TARGET_DIR
+  ensure_debian_tree "$1" || return 1
+  ensure_directory "$1/debian/java-tree" "a Debian with Java's server" mmdebstrap --quiet --mode=root \
+    --variant=essential --include=zookeeperd,iproute2,openssl bookworm new "$(debian_mirror)"
+}
+
 get_usual_tools() { # TARGET_DIR COMMITS
   local commit
   usual_tool PROGRAMS "tests that need python3, jq, git or openssl" ensure_programs python3 jq git openssl
@@ -78,6 +90,7 @@ get_usual_tools() { # TARGET_DIR COMMITS
   usual_tool ALERTS "tests of the alerts in Prometheus" ensure_prometheus "$1"
   optional_tool NAMESPACES "tests with system calls that fail, disks that are full, or networks that are cut" \
     ensure_fault_tools
+  optional_tool OLD_BASH "tests of the scripts with bash 4.4" ensure_old_bash "$1"
   optional_tool MOUNTS "tests on ext4, XFS and ramfs" ensure_mounts
   for commit in $2; do
     if [ -n "${CI:-}" ] || git cat-file -e "$commit^{commit}" 2>/dev/null; then
@@ -91,7 +104,7 @@ get_usual_tools() { # TARGET_DIR COMMITS
 get_tools_of_all() { # TARGET_DIR
   local version
   usual_tool LINTIAN "Debian's check of the packages" ensure_lintian
-  optional_tool DEBIAN "tests of the packages in a fresh Debian" ensure_debian_tree "$1"
+  optional_tool DEBIAN "tests of the packages in a fresh Debian" ensure_debian_trees "$1"
   optional_tool HELM "the chart's lint" ensure_helm "$1"
   optional_tool PODMAN "tests of the images" ensure_podman "$1"
   optional_tool JMX_EXPORTER "a running jmx_exporter (its pages are compared as recorded)" ensure_jmx_exporters "$1"

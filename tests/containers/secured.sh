@@ -36,7 +36,7 @@ check_tools() {
 check_metrics() {
   local get=(in_pod 1 wget -qO- --tries=1)
   says 'certificate_expiry_timestamp_seconds{key="quorum"' "${get[@]}" "http://${hosts%%,*}:7000/metrics"
-  await 60 says "_last_success_timestamp_seconds ${EPOCHSECONDS:0:2}" "${get[@]}" "http://${hosts%%,*}:7001/metrics"
+  await 60 says "_last_success_timestamp_seconds $(date +%s | cut -c 1-2)" "${get[@]}" "http://${hosts%%,*}:7001/metrics"
 }
 
 # Counts the packets between pods that have the super user's login in plain text.

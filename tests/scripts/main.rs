@@ -15,6 +15,7 @@ mod containers;
 mod draw_faults;
 mod java_scripts;
 mod setup;
+mod shells;
 #[path = "../support/skip.rs"]
 mod skip;
 mod soak;
@@ -240,7 +241,9 @@ impl Drop for Operator {
 }
 
 fn is_alive(pid: &str) -> bool {
-    Path::new("/proc").join(pid).exists()
+    // The first process of a container may never reap a server that has ended.
+    let status = fs::read_to_string(format!("/proc/{pid}/status"));
+    status.is_ok_and(|status| !status.contains("\nState:\tZ"))
 }
 
 #[test]
