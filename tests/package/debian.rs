@@ -54,16 +54,16 @@ fn rotate_log(tree: &Tree, server: &Server) {
 }
 
 /// Installs files that are in the root directory. Prompts get no answer.
-fn install(tree: &Tree, packages: &[String]) {
+pub fn install(tree: &Tree, packages: &[String]) {
     tree.run(&format!("dpkg --force-confold --install {} </dev/null", packages.join(" ")));
 }
 
 /// Copies the packages into the tree.
-fn packages(tree: &Tree) -> [String; 2] {
+pub fn packages(tree: &Tree) -> [String; 2] {
     ["zookeeper_", "zookeeperd_"].map(|name| tree.copy(&package(name, ".deb")))
 }
 
-fn start_service(tree: &Tree) -> Server {
+pub fn start_service(tree: &Tree) -> Server {
     tree.serve(&service_command(tree), "/var/log/zookeeper/zookeeper.log")
 }
 

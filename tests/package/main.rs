@@ -15,9 +15,13 @@ mod certificates;
 mod confluent;
 mod container;
 mod debian;
+#[path = "../support/guide.rs"]
+#[expect(dead_code, reason = "the commands run in a tree")]
+mod guide;
 mod image;
 mod interface;
 mod library;
+mod migration;
 mod operator;
 mod release_build;
 #[path = "../support/skip.rs"]

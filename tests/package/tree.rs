@@ -32,17 +32,30 @@ exec chroot root /bin/sh -c 'echo ready; exec sleep infinity'
 /// The running tree. Its mounts end with it.
 pub struct Tree {
     holder: Child,
+    namespaces: &'static [&'static str],
     _dir: TempDir,
 }
 
 impl Tree {
     /// `None` if this machine cannot have one.
     pub fn open() -> Option<Tree> {
+        Tree::over("debian/tree", &["--mount"])
+    }
+
+    /// With Debian's Java server installed, and with a network of its own for the default ports.
+    pub fn with_java() -> Option<Tree> {
+        let tree = Tree::over("debian/java-tree", &["--mount", "--net"])?;
+        tree.run("ip link set lo up; echo \"127.0.0.1 $(uname -n)\" >>/etc/hosts");
+        Some(tree)
+    }
+
+    fn over(base: &str, namespaces: &'static [&'static str]) -> Option<Tree> {
         let target = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap();
-        let debian = target.join("debian/tree");
+        let debian = target.join(base);
         let dir = TempDir::with_prefix_in("debian-", env!("CARGO_TARGET_TMPDIR")).unwrap();
         let mut holder = Command::new("unshare")
-            .args(["--mount", "sh", "-c", HOLDER, "sh"])
+            .args(namespaces)
+            .args(["sh", "-c", HOLDER, "sh"])
             .args([debian.as_path(), dir.path()])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -51,7 +64,7 @@ impl Tree {
         let mut answer = [0; 5];
         let is_ready =
             debian.exists() && holder.stdout.take().unwrap().read_exact(&mut answer).is_ok();
-        let tree = Tree { holder, _dir: dir };
+        let tree = Tree { holder, namespaces, _dir: dir };
         if !is_ready {
             let why = "no Debian to install packages in: scripts/test.sh --all makes it, as root";
             crate::skip::skip_unless_required("DEBIAN", why);
@@ -72,7 +85,8 @@ impl Tree {
         let mut command = Command::new("nsenter");
         command
             .args(["--target", &self.holder.id().to_string()])
-            .args(["--mount", "--root", "--wd", "/bin/sh", "-ec", script])
+            .args(self.namespaces)
+            .args(["--root", "--wd", "/bin/sh", "-ec", script])
             .env_clear()
             .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .env("DEBIAN_FRONTEND", "noninteractive")

@@ -18,3 +18,14 @@ pub fn shell(commands: &str) -> Command {
     shell.args(["--kill-after=20", LIMIT, "bash", "-eu", "-o", "pipefail", "-c", commands]);
     shell
 }
+
+/// The files and lines that the screen of a rehearsal advises.
+pub fn advised_lines(screen: &str) -> Vec<(&str, &str)> {
+    let mut lines = Vec::new();
+    for block in screen.split("\nLines for ").skip(1) {
+        let file = block.split_once(", ").unwrap().0;
+        lines
+            .extend(block.lines().skip(1).map_while(|line| Some((file, line.strip_prefix("  ")?))));
+    }
+    lines
+}

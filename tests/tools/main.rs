@@ -12,6 +12,7 @@ mod damage;
 mod doctor;
 mod foresight;
 mod guide;
+mod installations;
 mod logs;
 mod members;
 mod membership;

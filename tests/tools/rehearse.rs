@@ -33,7 +33,7 @@ fn connect(address: SocketAddr) -> ZooKeeper {
     zk
 }
 
-fn has_namespaces() -> bool {
+pub fn has_namespaces() -> bool {
     Command::new("unshare").args(["-Urn", "true"]).output().is_ok_and(|it| it.status.success())
 }
 

@@ -54,6 +54,7 @@ impl Operator {
             .env("PATH", format!("{binaries}:{path}"))
             .env("BIN", Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts"))
             .env("CONF", &self.conf)
+            .env("ZOOCFG", "zoo.cfg")
             .env("HOST", &self.host)
             .env("ID", &self.id)
             .env("ENSEMBLE", &self.ensemble)
