@@ -121,7 +121,7 @@ fn no_shipped_script_goes_on_without_its_environment() {
     fs::write(operator.path("zkEnv.sh"), "fi\n").unwrap();
     for script in scripts {
         fs::copy(&script, operator.path("copy.sh")).unwrap();
-        assert_eq!(run(&operator, &[], "sh copy.sh stop", "").code, 2, "{script:?}");
+        assert_eq!(run(&operator, &[], "bash copy.sh stop", "").code, 2, "{script:?}");
     }
 }
 
