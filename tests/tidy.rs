@@ -27,11 +27,12 @@ const LAYERS: &[(&str, &str)] = &[
     ("store/session", ""),
     ("store/auth", ""),
     ("lab/workload", ""),
-    ("lab/cluster", ""),
+    ("lab/trace", ""),
+    ("lab/cluster", "trace"),
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),
     ("lab/bench", "fault"),
-    ("lab/compare", "cluster fault"),
+    ("lab/compare", "trace cluster fault"),
     ("lab/rehearse", "cluster fault compare"),
 ];
 

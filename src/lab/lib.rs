@@ -7,6 +7,7 @@ pub mod compare;
 pub mod fault;
 pub mod rehearse;
 pub mod soak;
+pub mod trace;
 pub mod workload;
 
 use zabkeeper_base::{common, jute, metrics, proto};

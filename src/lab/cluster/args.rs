@@ -112,6 +112,11 @@ pub(super) enum Command {
         #[arg(short, long)]
         follow: bool,
     },
+    /// Show the messages between the members: votes, synchronisation, proposals and commits
+    #[command(after_help = "Examples:
+  zabkeeper cluster trace -f
+  zabkeeper cluster start --trace --java 2; zabkeeper cluster trace --diagram election.svg")]
+    Trace(TraceArgs),
     /// Run the shell, connected to the cluster or to one node, with TLS and SASL set up
     #[command(after_help = "Examples:
   zabkeeper cluster cli
@@ -251,6 +256,33 @@ pub(super) struct Shape {
     /// Members connect directly: for measurements. Such a cluster cannot be partitioned
     #[arg(long)]
     pub no_relay: bool,
+    /// Record the messages between the members, for `trace`; also for a cluster that exists
+    #[arg(long)]
+    pub trace: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TraceArgs {
+    /// Only the messages from and to these nodes [default: all]
+    pub ids: Vec<String>,
+    /// Go on with new messages; turns the recording on
+    #[arg(short, long)]
+    pub follow: bool,
+    /// Also show pings and heartbeats
+    #[arg(long)]
+    pub pings: bool,
+    /// Print an object of JSON for each message, with all fields
+    #[arg(long)]
+    pub json: bool,
+    /// Write a sequence diagram, as SVG
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["follow", "json"])]
+    pub diagram: Option<PathBuf>,
+    /// Only turn the recording on
+    #[arg(long, conflicts_with_all = ["ids", "follow", "pings", "json", "diagram", "off"])]
+    pub on: bool,
+    /// Only turn the recording off; what is recorded stays
+    #[arg(long, conflicts_with_all = ["ids", "follow", "pings", "json", "diagram"])]
+    pub off: bool,
 }
 
 impl Nodes {

@@ -17,7 +17,7 @@ use super::model::{Cluster, NodeId, connect_string};
 use super::probe::{Probe, active};
 use super::quoting::java_tool_options;
 use super::status::Status;
-use super::{credentials, lifecycle, network, process, relay, relay_control};
+use super::{credentials, lifecycle, network, process, relay, relay_control, trace};
 use crate::common::config::client_options::OF_AN_ENSEMBLE;
 use crate::common::os::console;
 
@@ -66,6 +66,7 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
         }),
         Command::Status { json, wait } => status(dir, json, Duration::from_secs(wait.into())),
         Command::Logs { ids, follow } => Err(logs(dir, &ids, follow)?),
+        Command::Trace(args) => trace::run(dir, &args).map(done),
         Command::Cli { arguments } => Err(cli(dir, &arguments)?),
         Command::Env => console::print(&credentials::shell_variables(dir, &dir.load()?))
             .map(done)
@@ -137,7 +138,13 @@ fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) 
              say --fresh",
             dir.path()
         ))),
-        Some(old) if !is_fresh => lifecycle::start(dir, (&old, lock), (&ids, kinds), timeout),
+        Some(mut old) if !is_fresh => {
+            if shape.trace {
+                old.select(&ids)?;
+                old = trace::set_recording(dir, &old, true)?;
+            }
+            lifecycle::start(dir, (&old, lock), (&ids, kinds), timeout)
+        }
         Some(_) if !ids.is_empty() => {
             Err(refused("--fresh makes a whole cluster, and takes no ids"))
         }
@@ -157,7 +164,7 @@ fn start(dir: &Directory, nodes: &Nodes, new: (&Shape, &Kinds), is_fresh: bool) 
 /// Scripts repeat their `--tick` with every `start`.
 fn needs_new_cluster(dir: &Directory, shape: &Shape) -> Result<bool> {
     let tick = dir.common_settings()?.get("tickTime").and_then(|tick| tick.parse().ok());
-    let is_needed = *shape != Shape { tick: shape.tick, ..Shape::default() };
+    let is_needed = *shape != Shape { tick: shape.tick, trace: shape.trace, ..Shape::default() };
     if !is_needed && shape.tick.is_some() && shape.tick != tick {
         warn("--tick has no effect on a cluster that exists");
     }

@@ -27,6 +27,8 @@ mod relay;
 mod relay_control;
 mod roll;
 mod status;
+mod trace;
+mod trace_files;
 mod unused;
 
 use std::ffi::OsString;

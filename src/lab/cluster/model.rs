@@ -22,6 +22,8 @@ pub(super) struct Cluster {
     pub has_sasl: bool,
     /// Whether the members' lines name a host that each node resolves in its own way.
     pub has_relay: bool,
+    /// Whether the relay records the messages between the members.
+    pub is_traced: bool,
     /// The client port of node 1, if the client ports follow the ids.
     pub first_port: Option<u16>,
     /// The sides of a partition. Invariant: empty, or each node is on exactly one.
@@ -86,6 +88,7 @@ impl Cluster {
             has_tls: flag("tls"),
             has_sasl: flag("sasl"),
             has_relay: flag("relay"),
+            is_traced: flag("trace"),
             first_port: details.get("first_port").and_then(port),
             sides: sides.map_err(|error| format!("cluster.json: sides: {error}"))?,
         })
@@ -115,6 +118,7 @@ impl Cluster {
             "tls": self.has_tls,
             "sasl": self.has_sasl,
             "relay": self.has_relay,
+            "trace": self.is_traced,
             "first_port": self.first_port,
             "sides": self.sides,
             "nodes": self.nodes.iter().map(entry).collect::<Map<_, _>>(),

@@ -18,12 +18,14 @@ use super::model::{Cluster, Node, NodeId, Release, list};
 
 /// A way through the relay: one line of its file of routes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Route {
+pub(crate) struct Route {
     pub listen: SocketAddrV4,
     pub target: SocketAddrV4,
     /// Whether the target is a quorum port, which opens only after an election.
     pub is_quorum: bool,
     pub is_cut: bool,
+    /// The caller and the target, if the relay decodes their messages.
+    pub traced: Option<(NodeId, NodeId)>,
 }
 
 /// The address of a node's quorum and election ports.
@@ -54,7 +56,8 @@ pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
             let listen = SocketAddrV4::new(address(from), port);
             let target = SocketAddrV4::new(address(to), port);
             let is_cut = are_separated(cluster, from, to);
-            routes.insert(listen, Route { listen, target, is_quorum, is_cut });
+            let traced = cluster.is_traced.then_some((from.id, to.id));
+            routes.insert(listen, Route { listen, target, is_quorum, is_cut, traced });
         }
     }
     routes.into_values().collect()
@@ -68,12 +71,7 @@ pub(super) fn partitioned(cluster: &Cluster, mut sides: Vec<Vec<NodeId>>) -> Res
     if sides.len() < 2 {
         return Err(refused("a partition needs two sides, and all nodes are on one"));
     }
-    if !cluster.has_relay {
-        return Err(refused(
-            "the members of this cluster connect directly (it was made with --no-relay, with more \
-             than 20 nodes, or by zabkeeper 0.1.0); make a new one with `start --fresh`",
-        ));
-    }
+    check_relay(cluster)?;
     let cluster = Cluster { sides, ..cluster.clone() };
     check_partition(&cluster)?;
     Ok(cluster)
@@ -91,10 +89,7 @@ pub(super) fn check_partition(cluster: &Cluster) -> Result {
                 "{both}: neither runs on Java 9 or later, or on zabkeeper 0.2.0 or later"
             )));
         }
-        // In an election the higher id calls back, at the address that the lower one has named.
-        // Until ZOOKEEPER-3860 that was a number, which no hosts file changes.
-        let names_its_number = Release(3, 5, 0)..Release(3, 8, 2);
-        if let Some(release) = low.release.filter(|release| names_its_number.contains(release)) {
+        if let Some(release) = release_that_is_called_directly(low) {
             return Err(refused(format!(
                 "{both}: ZooKeeper {release} has nodes with higher ids call it directly. Use 3.8.2 \
                  or later, or give that release to the node with the highest id"
@@ -102,6 +97,60 @@ pub(super) fn check_partition(cluster: &Cluster) -> Result {
         }
     }
     Ok(())
+}
+
+/// Refuses a cluster whose messages the relay cannot read.
+pub(super) fn check_traceable(cluster: &Cluster) -> Result {
+    if cluster.has_tls {
+        return Err(refused(
+            "with --tls the members encrypt their messages, so a trace would see nothing; make a \
+             cluster without it, with `start --fresh --trace`",
+        ));
+    }
+    check_relay(cluster)
+}
+
+/// What a trace of this cluster misses, because it bypasses the relay.
+pub(super) fn trace_gaps(cluster: &Cluster) -> Vec<String> {
+    let mut gaps = Vec::new();
+    if cluster.nodes.len() == 1 {
+        gaps.push("a single node sends no messages; `add` gives it a peer".to_owned());
+    }
+    let sharing = cluster.nodes.iter().filter(|node| !node.has_own_address);
+    let sharing = Vec::from_iter(sharing.map(|node| node.id));
+    if sharing.len() > 1 {
+        gaps.push(format!(
+            "nodes {} share an address, so the trace lacks the messages between them, and may take \
+             one for another; use Java 9 or later, and zabkeeper 0.2.0 or later",
+            list(&sharing)
+        ));
+    }
+    for node in &cluster.nodes {
+        gaps.extend(release_that_is_called_directly(node).map(|release| {
+            format!(
+                "the trace may lack votes of node {}, which runs {release}; use 3.8.2 or later",
+                node.id
+            )
+        }));
+    }
+    gaps
+}
+
+fn check_relay(cluster: &Cluster) -> Result {
+    if !cluster.has_relay {
+        return Err(refused(
+            "the members of this cluster connect directly (it was made with --no-relay, with more \
+             than 20 nodes, or by zabkeeper 0.1.0); make a new one with `start --fresh`",
+        ));
+    }
+    Ok(())
+}
+
+/// In an election the higher id calls back, at the address that the lower one has named. Until
+/// ZOOKEEPER-3860 that was a number, which no hosts file changes.
+fn release_that_is_called_directly(node: &Node) -> Option<Release> {
+    let names_its_number = Release(3, 5, 0)..Release(3, 8, 2);
+    node.release.filter(|release| names_its_number.contains(release))
 }
 
 /// The sides as people type them: `1,2/3`.
@@ -125,6 +174,10 @@ impl Route {
             target: cells.next()?.parse().ok()?,
             is_quorum: cells.next()? == "quorum",
             is_cut: cells.next()? == "cut",
+            traced: match cells.next() {
+                Some(from) => Some((from.parse().ok()?, cells.next()?.parse().ok()?)),
+                None => None,
+            },
         })
     }
 }
@@ -133,7 +186,8 @@ impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let port = if self.is_quorum { "quorum" } else { "election" };
         let state = if self.is_cut { "cut" } else { "open" };
-        write!(f, "{} {} {port} {state}", self.listen, self.target)
+        write!(f, "{} {} {port} {state}", self.listen, self.target)?;
+        self.traced.map_or(Ok(()), |(from, to)| write!(f, " {from} {to}"))
     }
 }
 

@@ -4,6 +4,7 @@ use super::args::{Choice, Kinds, Shape, parse_sets};
 use super::conf::{self, Settings};
 use super::error::{Result, failed, refused};
 use super::model::{Cluster, ID_MAX, Kind, Node, NodeId, Role, list};
+use super::network;
 
 /// The relay has two ports for each pair of nodes, and one thread.
 const RELAYED_NODES_MAX: u16 = 20;
@@ -43,12 +44,16 @@ pub(super) fn new_cluster(
         has_tls: shape.tls,
         has_sasl: shape.sasl,
         has_relay: !shape.no_relay && !listens_everywhere && count <= RELAYED_NODES_MAX,
+        is_traced: shape.trace,
         first_port: shape.port,
         ..Cluster::default()
     };
     for id in 1..=count {
         let role = if id <= voters { Role::Voter } else { Role::Observer };
         add_node(&mut cluster, Node { id, role, ..Node::default() }, &extra, unused_ports)?;
+    }
+    if shape.trace {
+        network::check_traceable(&cluster)?;
     }
     warnings.extend(choose_kinds(&mut cluster, kinds));
     let groups = shape.groups.as_deref().map(parse_sets).transpose()?.unwrap_or_default();

@@ -7,6 +7,7 @@ mod partition;
 mod refusals;
 mod roll;
 mod secured;
+mod trace;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -1,0 +1,128 @@
+//! A message as it is stored and shown: without anything private, and of a bounded length.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use serde_json::{Map, Value as Json, json};
+
+use super::message::{Content, Message, Value};
+use crate::common::time_zone;
+
+const TEXT_BYTES_MAX: usize = 2048;
+
+/// The fields that lead a summary. The others follow by their names.
+const FIRST: [&str; 8] = ["state", "round", "candidate", "sid", "zxid", "op", "path", "session"];
+/// The fields that only JSON has, because they seldom help a reader.
+const DETAILS: [&str; 10] = [
+    "authinfo",
+    "config",
+    "data",
+    "digest",
+    "digest_version",
+    "record",
+    "signature",
+    "time",
+    "txn_zxid",
+    "version",
+];
+
+/// A message in a trace.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Line {
+    pub time: Timestamp,
+    pub from: u16,
+    pub to: u16,
+    port: String,
+    connection: u16,
+    kind: String,
+    fields: Map<String, Json>,
+}
+
+impl Line {
+    pub fn of(message: &Message) -> Line {
+        Line {
+            time: message.time,
+            from: message.from,
+            to: message.to,
+            port: message.port.to_string(),
+            connection: message.connection,
+            kind: message.content.kind.to_owned(),
+            fields: public_fields(&message.content),
+        }
+    }
+
+    /// Reads what [`Line::json`] has written.
+    pub fn parse(bytes: &[u8]) -> Option<Line> {
+        let json: Json = serde_json::from_slice(bytes).ok()?;
+        let text = |name| json.get(name)?.as_str();
+        let number = |name| json.get(name)?.as_u64()?.try_into().ok();
+        Some(Line {
+            time: text("time")?.parse().ok()?,
+            from: number("from")?,
+            to: number("to")?,
+            port: text("port")?.to_owned(),
+            connection: number("connection")?,
+            kind: text("type")?.to_owned(),
+            fields: json.get("fields")?.as_object()?.clone(),
+        })
+    }
+
+    /// One object, on one line.
+    pub fn json(&self) -> String {
+        let json = json!({
+            "time": format!("{:.6}", self.time),
+            "from": self.from,
+            "to": self.to,
+            "port": self.port,
+            "connection": self.connection,
+            "type": self.kind,
+            "fields": self.fields,
+        });
+        json.to_string()
+    }
+
+    /// The time of day, in the local time zone.
+    pub fn clock(&self) -> String {
+        self.time.to_zoned(time_zone::local()).strftime("%H:%M:%S%.3f").to_string()
+    }
+
+    /// The type and the main fields, without control characters.
+    pub fn summary(&self) -> String {
+        let shown = self.fields.iter().filter(|(name, _)| !DETAILS.contains(&name.as_str()));
+        let mut shown = Vec::from_iter(shown);
+        shown
+            .sort_by_key(|(name, _)| FIRST.iter().position(|it| it == name).unwrap_or(FIRST.len()));
+        let is_plain =
+            |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_graphic() && c != '"');
+        let mut summary = self.kind.clone();
+        for (name, value) in shown {
+            summary += &match value {
+                Json::String(text) if is_plain(text) => format!(" {name}={text}"),
+                Json::String(text) => format!(" {name}={text:?}"),
+                other => format!(" {name}={other}"),
+            };
+        }
+        summary
+    }
+}
+
+impl fmt::Display for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Line { from, to, port, .. } = self;
+        write!(f, "{} {from} -> {to} {port:8} {}", self.clock(), self.summary())
+    }
+}
+
+fn public_fields(content: &Content) -> Map<String, Json> {
+    let public = |value: &Value| match value {
+        Value::Null => Json::Null,
+        Value::Number(number) | Value::Time(number) => json!(number),
+        Value::Sessions(sessions) => json!(sessions.len()),
+        Value::Text(text) if text.len() > TEXT_BYTES_MAX => {
+            let (start, _) = text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX));
+            json!(format!("{start}..."))
+        }
+        other => json!(other.to_string()),
+    };
+    content.fields.iter().map(|(name, value)| ((*name).to_owned(), public(value))).collect()
+}
