@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use crate::common::gather_buffer::{COPIED_BYTES_MAX, GatherBuffer};
 use crate::common::millis::ElapsedMs;
-use crate::jute::{Jute, OutputExt};
-use crate::links::packet_stream::PacketType;
+use crate::jute::OutputExt;
+use crate::links::packet_stream::{PacketType, put_authinfo, put_packet};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{SessionId, TxnLogEntry, Zxid};
 
@@ -148,7 +148,7 @@ impl OutPacket {
             OutPacket::Commit(zxid) => put(out.tail(), PacketType::Commit, *zxid, None),
             OutPacket::Inform(entry) => put_entry(out, PacketType::Inform, entry),
             OutPacket::Encoded(encoded) => out.tail().extend_from_slice(&encoded.bytes),
-            OutPacket::Other(packet) => packet.encode(out.tail()),
+            OutPacket::Other(packet) => put_packet(out.tail(), packet),
             OutPacket::Marker(_) => {}
         }
     }
@@ -160,7 +160,7 @@ fn put_entry(out: &mut GatherBuffer<Arc<TxnLogEntry>>, kind: PacketType, entry: 
     out.tail().put_i64(entry.zxid().0);
     out.tail().put_count(entry.bytes().len());
     out.push(Arc::clone(entry));
-    out.tail().put_count(0);
+    put_authinfo(out.tail(), &[]);
 }
 
 /// Writes a packet without ids.
@@ -168,7 +168,7 @@ fn put(out: &mut Vec<u8>, kind: PacketType, zxid: Zxid, data: Option<&[u8]>) {
     out.put_i32(kind.as_i32());
     out.put_i64(zxid.0);
     out.put_bytes(data);
-    out.put_count(0);
+    put_authinfo(out, &[]);
 }
 
 #[cfg(test)]

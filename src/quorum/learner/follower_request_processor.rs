@@ -11,8 +11,8 @@ use std::sync::Arc;
 use super::leader_link::Encoded;
 use super::leader_queries::LeaderQueries;
 use crate::common::time;
-use crate::jute::{Jute, OutputExt};
-use crate::links::packet_stream::PacketType;
+use crate::jute::OutputExt;
+use crate::links::packet_stream::{PacketType, put_authinfo};
 use crate::metrics::WriteStage;
 use crate::proto::OpCode;
 use crate::server::chain::request_processor::RequestProcessor;
@@ -99,7 +99,7 @@ fn put_request(request: &mut Request, out: &mut Encoded) {
     head.put_i32(request.cxid);
     head.put_i32(op.as_i32());
     out.push(body);
-    request.auth_info.encode(out.tail());
+    put_authinfo(out.tail(), &request.auth_info);
 }
 
 #[cfg(test)]
@@ -109,6 +109,7 @@ mod tests {
     use super::super::leader_link::tests::pair;
     use super::*;
     use crate::common::millis::ElapsedMs;
+    use crate::jute::Jute;
     use crate::jute::Limits;
     use crate::links::packet_stream::PacketReader;
     use crate::proto::messages::{ExistsRequest, SyncRequest};

@@ -17,9 +17,9 @@ use crate::common::net::send_queue::{Outgoing, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::Rank;
 use crate::common::thread::{self, OwnedThread, ServerListener};
-use crate::jute::{Jute, OutputExt};
+use crate::jute::OutputExt;
 use crate::links::message_tracker::MessageTracker;
-use crate::links::packet_stream::PacketType;
+use crate::links::packet_stream::{PacketType, put_authinfo, put_packet};
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{ServerId, Zxid};
 
@@ -127,7 +127,7 @@ impl LeaderLink {
     /// have the order of the packets. It must only work in memory.
     pub(super) fn send_and_note(&self, packets: &[QuorumPacket], note: impl FnOnce()) {
         self.append(|buffer| {
-            packets.iter().for_each(|packet| packet.encode(buffer.tail()));
+            packets.iter().for_each(|packet| put_packet(buffer.tail(), packet));
             note();
         });
     }
@@ -148,8 +148,7 @@ impl LeaderLink {
                 buffer.put_i32(PacketType::Ack.as_i32());
                 buffer.put_i64(zxid.0);
                 buffer.put_bytes(None);
-                // No ids. Compat: Java writes the null list as -1, and reads both in the same way.
-                buffer.put_i32(-1);
+                put_authinfo(buffer, &[]);
             }
         });
     }

@@ -110,6 +110,23 @@ impl PacketType {
     }
 }
 
+/// Appends the list of ids that ends a packet. Java has a null list in place of an empty one.
+pub fn put_authinfo(out: &mut Vec<u8>, ids: &[Id]) {
+    if ids.is_empty() {
+        return out.put_i32(-1);
+    }
+    out.put_count(ids.len());
+    ids.iter().for_each(|id| id.encode(out));
+}
+
+/// Appends a packet as Java writes it. The record's own encoding has no null list.
+pub fn put_packet(out: &mut Vec<u8>, packet: &QuorumPacket) {
+    out.put_i32(packet.packet_type);
+    packet.zxid.encode(out);
+    packet.data.encode(out);
+    put_authinfo(out, &packet.authinfo);
+}
+
 /// The number of bytes to read from the socket at once.
 const READ_BYTES: usize = 64 << 10;
 /// A larger buffer is freed when it is empty.
@@ -423,7 +440,7 @@ impl<W: Write> PacketWriter<W> {
     /// Adds a packet.
     #[cfg(any(test, feature = "testing"))]
     pub fn write_packet(&mut self, packet: &QuorumPacket) -> io::Result<()> {
-        packet.encode(&mut self.buffer);
+        put_packet(&mut self.buffer, packet);
         self.added(packet.packet_type)
     }
 
@@ -432,7 +449,7 @@ impl<W: Write> PacketWriter<W> {
         self.buffer.put_i32(kind.as_i32());
         self.buffer.put_i64(zxid.0);
         self.buffer.put_bytes(data);
-        self.buffer.put_count(0);
+        put_authinfo(&mut self.buffer, &[]);
         self.added(kind.as_i32())
     }
 
