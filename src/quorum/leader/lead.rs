@@ -105,7 +105,7 @@ fn lead_with(
     // `startZkServer`, and then the loop of pings.
     let start = initial_zxid(leader, start);
     database.begin_epoch(start);
-    database.show_config();
+    database.show_config_as_leader();
     // Without a snapshot the next start would take the skipped zxids for lost transactions.
     if start.counter() != 0
         && let Err(error) = database.take_snapshot_synced()

@@ -39,6 +39,7 @@ use crate::server::state::snapshot_taker::{take_snapshot, write_tree};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::storage::guards::logged_config;
 use crate::tree::DataTree;
+use crate::tree::quotas::CONFIG_NODE;
 use crate::verifier::{QuorumVerifier, VerifierOptions};
 use crate::zab::Membership;
 
@@ -144,6 +145,15 @@ impl QuorumDatabase {
     pub fn show_config(&self) {
         let membership = self.membership.load();
         set_config_node(&mut self.db.tree_mut(), membership.committed(), &self.metrics);
+    }
+
+    /// Compat: without reconfiguration `Leader.startZkServer` leaves the node, and so its mtime, alone.
+    pub fn show_config_as_leader(&self) {
+        let shown = self.db.tree().node(CONFIG_NODE).and_then(|node| node.data_buffer());
+        let active = self.membership.load().committed().to_string();
+        if self.config.reconfig_enabled || shown.as_deref() != Some(active.as_bytes()) {
+            self.show_config();
+        }
     }
 
     /// Passes the log to the thread of a role that appends to it.
@@ -456,7 +466,6 @@ mod tests {
     use crate::persistence::{SnapLogOptions, SnapshotSource, TreeSnapshot};
     use crate::proto::txn::{CreateTxn, SetDataTxn};
     use crate::proto::{Acl, Epoch, OpCode, ServerId, Txn, TxnDigest, TxnHeader, TxnLogEntry};
-    use crate::tree::quotas::CONFIG_NODE;
 
     fn open(dir: &Path) -> QuorumDatabase {
         open_with(dir, false)
