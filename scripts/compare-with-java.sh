@@ -20,11 +20,13 @@ Usage: scripts/compare-with-java.sh [OPTION]...
   --scenario NAME   only these scenarios (may be given several times; "none" leaves them out)
   --no-data-dirs    leave the data directories out
   --no-operators    leave admin commands, metrics and audit logs out
+  --no-protocol     leave the messages between the members of ensembles out
   --no-bench        leave the benchmark out
   --bench-rows LIST rows of scripts/bench-vs-java.sh, "all" for all of them (default: those that
                     take seconds)
   --bench FILE      show these figures, which scripts/bench-vs-java.sh --json has written
-  --quick           a smoke test: 100 sequences of 100 requests, no controls, a short benchmark
+  --quick           a smoke test: 100 sequences of 100 requests, no controls, one story of the
+                    protocol, a short benchmark
   --json FILE       where the result goes (default: target/compare-with-java/compare.json)
   --html FILE       where the page goes (default: target/compare-with-java/compare.html)
   --left SIDE       compare other servers: java[:HOME], zabkeeper[:BINARY] or HOST:PORT of an empty
@@ -44,6 +46,7 @@ out=$target/compare-with-java
 random=1000 ops=200 seed=1 histories=1 jobs=$((($(nproc) + 1) / 2))
 zookeeper='' install='' quick='' no_data_dirs='' no_operators='' no_bench='' figures='' json='' html='' left='' right=''
 bench_rows=get8,get1,set8,create8,single,connect,children,watch,idle-rss,start-empty
+no_protocol=''
 scenarios=()
 
 # shellcheck source=scripts/lib/bench-common.sh
@@ -81,6 +84,7 @@ while (($#)); do
     --quick) quick=1 ;;
     --no-data-dirs) no_data_dirs=1 ;;
     --no-operators) no_operators=1 ;;
+    --no-protocol) no_protocol=1 ;;
     --no-bench) no_bench=1 ;;
     *) other_option "$1" ;;
     esac
@@ -201,6 +205,10 @@ fi
 if [[ -z $no_operators ]] && is_started "$left" && is_started "$right"; then
     say "admin commands, metrics and audit logs"
     compare "$out/operators.json" operators
+fi
+if [[ -z $no_protocol ]] && is_started "$left" && is_started "$right"; then
+    say "the election and Zab"
+    compare "$out/protocol.json" protocol ${quick:+--story writes}
 fi
 
 if [[ -z $no_bench && -z $figures ]]; then

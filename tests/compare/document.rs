@@ -4,6 +4,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use zabkeeper::compare::protocol::STORIES;
+use zabkeeper::compare::protocol::deliberate::RULES;
 use zabkeeper::compare::verdict::deliberate::TABLE;
 
 /// The document with `table` after the mark of this name, up to the next heading.
@@ -22,6 +24,21 @@ fn deliberate() -> String {
     table
 }
 
+fn stories() -> String {
+    let rows = STORIES.iter().map(|story| format!("| `{}` | {} |\n", story.name, story.about));
+    format!("| Story | What happens |\n| --- | --- |\n{}", String::from_iter(rows))
+}
+
+fn rules() -> String {
+    let mut table =
+        String::from("| Difference | What and why | With `failover=java` |\n| --- | --- | --- |\n");
+    for rule in RULES {
+        let state = if rule.is_of_quick_failover { "off" } else { "on" };
+        writeln!(table, "| `{}` | {} | {state} |", rule.id, rule.reason).unwrap();
+    }
+    table
+}
+
 fn check(document: &str, name: &str, table: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(document);
     let text = std::fs::read_to_string(&path).unwrap();
@@ -36,4 +53,6 @@ fn check(document: &str, name: &str, table: &str) {
 #[test]
 fn the_tables_of_the_documents_are_those_of_the_code() {
     check("reference/differences.md", "DELIBERATE", &deliberate());
+    check("reference/compare-protocol.md", "STORIES", &stories());
+    check("reference/compare-protocol.md", "RULES", &rules());
 }

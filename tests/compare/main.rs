@@ -12,6 +12,7 @@ mod fault_verdicts;
 mod faults;
 mod mutants;
 mod operators;
+mod protocol;
 mod replay;
 mod report;
 mod servers;

@@ -110,8 +110,16 @@ fn a_missing_java_is_told_with_what_to_do() {
     assert!(!clone.run(&[], &[]).stderr.contains("ZABKEEPER_NO_INSTALL"), "nobody has set it");
 }
 
-const QUICK: &[&str] =
-    &["--scenario", "nodes", "--random", "0", "--no-data-dirs", "--no-operators", "--no-bench"];
+const QUICK: &[&str] = &[
+    "--quick",
+    "--scenario",
+    "nodes",
+    "--random",
+    "0",
+    "--no-data-dirs",
+    "--no-operators",
+    "--no-bench",
+];
 
 #[test]
 fn equal_servers_give_zero_a_table_and_a_page() {
@@ -124,6 +132,7 @@ fn equal_servers_give_zero_a_table_and_a_page() {
     assert!(outcome.stdout.contains("No unexplained difference"), "{outcome:?}");
     let page = fs::read_to_string(html).unwrap();
     assert!(page.contains("No unexplained difference") && page.ends_with("</html>\n"));
+    assert!(page.contains("writes, by default") && !page.contains("trunc, by default"));
     let json = clone.home.path().join("target/compare-with-java/compare.json");
     let json: serde_json::Value = serde_json::from_str(&fs::read_to_string(json).unwrap()).unwrap();
     assert_eq!(json["equal"], true);
@@ -142,7 +151,7 @@ fn a_difference_gives_one_and_is_shown() {
     );
     let left = format!("zabkeeper:{BINARY}");
     let right = format!("zabkeeper:{}", mutant.display());
-    let sides = ["--left", &*left, "--right", &*right];
+    let sides = ["--left", &*left, "--right", &*right, "--no-protocol"];
     let outcome = clone.run(&[QUICK, &sides].concat(), &[]);
     assert_eq!(outcome.code, 1, "{outcome:?}");
     assert!(outcome.stdout.contains("unexplained difference"), "{outcome:?}");

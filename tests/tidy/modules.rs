@@ -51,7 +51,7 @@ const COMPARE_FLOORS: &[&[&str]] = &[
     &["drive"],
     &["verdict"],
     &["data_dirs"],
-    &["operators", "faults"],
+    &["operators", "protocol", "faults"],
     &["report"],
     &["recording"],
     &["command"],

@@ -96,7 +96,7 @@ impl JavaServer {
     }
 
     /// Whether the JVM knows `jdk.net.hosts.file`, which came with Java 9. Starts a JVM.
-    pub(super) fn reads_hosts_file(&self) -> Result<bool> {
+    pub(crate) fn reads_hosts_file(&self) -> Result<bool> {
         let JavaServer::Jars(Jars { java, .. }) = self else { return Ok(true) };
         let output = Command::new(java).arg("-version").stdin(Stdio::null()).output();
         Ok(!String::from_utf8_lossy(&output.map_err(at(java))?.stderr).contains("version \"1."))

@@ -119,7 +119,7 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
         let (hosts, machine) = (folder.join("hosts"), rustix::system::uname());
         directory::write(
             &hosts,
-            &network::hosts_file(node, &machine.nodename().to_string_lossy()),
+            &network::hosts_file(network::address(node), &machine.nodename().to_string_lossy()),
         )?;
         flags.push(format!("-Djdk.net.hosts.file={}", hosts.display()));
     }

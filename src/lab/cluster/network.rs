@@ -40,8 +40,8 @@ pub(super) fn member_host(cluster: &Cluster) -> &'static str {
 }
 
 /// The hosts file of a node. A JVM also looks up the name of its machine.
-pub(super) fn hosts_file(node: &Node, machine: &str) -> String {
-    let mut text = format!("{} localhost\n", address(node));
+pub(crate) fn hosts_file(address: Ipv4Addr, machine: &str) -> String {
+    let mut text = format!("{address} localhost\n");
     if !machine.eq_ignore_ascii_case("localhost") {
         text += &format!("127.0.0.1 {machine}\n");
     }

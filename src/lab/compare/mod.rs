@@ -11,6 +11,7 @@
 //! | [`verdict`] | compares the answers of two servers, and knows the deliberate differences |
 //! | [`data_dirs`] | hands data directories from server to server |
 //! | [`operators`] | compares admin commands, metrics and audit logs |
+//! | [`protocol`] | compares the messages between the members of ensembles |
 //! | [`faults`] | runs the same fault on ensembles of both, and compares what clients notice |
 //! | [`report`] | prints the result as table, JSON or page |
 //! | [`recording`] | records clients' traffic, and converts it into a script |
@@ -22,6 +23,7 @@ pub mod drive;
 pub mod faults;
 pub mod launch;
 pub mod operators;
+pub mod protocol;
 pub mod recording;
 pub mod report;
 pub mod script;

@@ -4,6 +4,7 @@ mod data_dirs;
 mod faults;
 mod operators;
 mod output;
+mod protocol;
 mod record;
 mod replay;
 mod report;
@@ -20,6 +21,7 @@ use crate::compare::faults::trial::{self, TrialArgs};
 use data_dirs::DataDirsArgs;
 use faults::FaultsArgs;
 use operators::OperatorsArgs;
+use protocol::ProtocolArgs;
 use record::RecordArgs;
 use replay::ReplayArgs;
 use report::ReportArgs;
@@ -47,6 +49,9 @@ pub enum Command {
     /// Compare admin commands, metrics for Prometheus and audit logs, in each role.
     #[command(after_help = after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
     Operators(OperatorsArgs),
+    /// Play the same stories on ensembles of both, and compare the messages between their members.
+    #[command(after_help = after_help("protocol --story writes,failover --html protocol.html", SAME, DIFFERENT))]
+    Protocol(ProtocolArgs),
     /// Run the same faults on ensembles of both and on a mixed one, and compare what clients notice.
     #[command(after_help = faults::case_help() + &after_help("faults --case pause:leader:3s,fsync=5ms --html faults.html", "no case is worse, except on purpose", "a case is worse or could not run, or the command failed"))]
     Faults(FaultsArgs),
@@ -95,6 +100,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
         None => scripts::run(&args.run),
         Some(Command::DataDirs(args)) => data_dirs::run(args),
         Some(Command::Operators(args)) => operators::run(args),
+        Some(Command::Protocol(args)) => protocol::run(args),
         Some(Command::Faults(args)) => faults::run(args),
         Some(Command::FaultTrial(args)) => trial::run(args).map(|()| true),
         Some(Command::Record(args)) => record::run(args).map(|()| true),

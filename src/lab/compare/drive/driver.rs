@@ -72,6 +72,11 @@ impl Driver {
         self.transcript.names.hides_zxids = true;
     }
 
+    /// Opens later connections to this server. Those that are open stay.
+    pub fn set_server(&mut self, server: Endpoint) {
+        self.server = server;
+    }
+
     /// The transcript, for adding entries from elsewhere.
     pub fn transcript_mut(&mut self) -> &mut Transcript {
         &mut self.transcript

@@ -226,6 +226,22 @@ impl Server {
         Ok(server)
     }
 
+    /// A stopped member of an ensemble, with a fresh data directory.
+    pub fn member(
+        implementation: &Implementation,
+        setup: &Setup,
+        id: u16,
+    ) -> Result<Server, LaunchError> {
+        let mut server = Server::on_dir(&fresh_dir()?, implementation, setup);
+        server.owns_dir = true;
+        server.security = setup.protection.security()?;
+        let data = server.dir.join("data");
+        let written =
+            fs::create_dir(&data).and_then(|()| fs::write(data.join("myid"), id.to_string()));
+        written.map_err(|error| LaunchError::Io(data.display().to_string(), error))?;
+        Ok(server)
+    }
+
     /// A stopped server in a directory that belongs to the caller, with the data directory
     /// `dir/data`. For handing the data from one implementation to the other.
     pub fn on_dir(dir: &Path, implementation: &Implementation, setup: &Setup) -> Server {
@@ -309,11 +325,8 @@ impl Server {
         self.spawn()?;
         let deadline = Instant::now() + limit;
         loop {
-            if let Some(status) = self.ended() {
-                return Err(self.dead(format!("exit status {status}")));
-            }
-            let answer = four_letter_word(self.endpoint(), "srvr", ASK_MAX);
-            if answer.is_ok_and(|text| srvr_field(&text, "Mode").is_some()) {
+            self.check_alive()?;
+            if self.srvr().is_some_and(|text| srvr_field(&text, "Mode").is_some()) {
                 return Ok(());
             }
             if Instant::now() > deadline {
@@ -323,6 +336,16 @@ impl Server {
             // Answering slows down a server that starts.
             std::thread::sleep(Duration::from_millis(40));
         }
+    }
+
+    /// Fails if the server has ended by itself.
+    pub(crate) fn check_alive(&mut self) -> Result<(), LaunchError> {
+        self.ended().map_or(Ok(()), |status| Err(self.dead(format!("exit status {status}"))))
+    }
+
+    /// The answer to `srvr`, if one comes soon.
+    pub(crate) fn srvr(&self) -> Option<String> {
+        four_letter_word(self.endpoint(), "srvr", ASK_MAX).ok()
     }
 
     fn dead(&self, why: String) -> LaunchError {

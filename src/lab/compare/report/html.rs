@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::charts::{figures, panels};
 use super::escape::escape;
 use super::table::{grouped, verdict};
-use super::{Deliberate, Difference, Report, Row};
+use super::{Deliberate, Difference, Report, Row, sequence};
 
 const STYLE: &str = include_str!("style.css");
 
@@ -26,6 +26,7 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
     out.push_str("<h2 id=\"compared\">What was compared</h2>\n");
     out.push_str(&totals(report));
     out.push_str(&rows(report));
+    out.push_str(&sequence::section(&report.sequences, [left, right]));
     out.push_str(&on_purpose(report));
     if let Some(bench) = bench {
         out.push_str(&performance(bench));
@@ -200,11 +201,12 @@ fn one_deliberate(entry: &Deliberate) -> String {
         "" => "<span class=\"soft\">no client sees it</span>".to_owned(),
         name => format!("<code>{}</code>", escape(name)),
     };
+    let id = escape(&entry.id);
     let class = if entry.seen > 0 { "n purpose" } else { "n" };
     format!(
-        "<tr><td><code>{}</code></td><td>{}<small>{}</small></td><td class=\"where\">{scenario}</td>\
+        "<tr id=\"{id}\"><td><code>{id}</code></td><td>{}<small>{}</small></td>\
+         <td class=\"where\">{scenario}</td>\
          <td class=\"{class}\">{}</td></tr>\n",
-        escape(&entry.id),
         escape(&entry.reason),
         escape(&entry.reference),
         grouped(entry.seen),

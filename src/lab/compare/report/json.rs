@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Deliberate, Difference, Report, Row};
+use super::{Deliberate, Difference, Report, Row, Sequence};
 use crate::compare::launch::side::SideInfo;
 
 /// The version of the layout, for other readers.
@@ -55,6 +55,7 @@ impl Report {
             "rows": self.rows.iter().map(Row::to_json).collect::<Vec<_>>(),
             "differences": self.differences.iter().map(Difference::to_json).collect::<Vec<_>>(),
             "deliberate": self.deliberate.iter().map(Deliberate::to_json).collect::<Vec<_>>(),
+            "sequences": self.sequences.iter().map(Sequence::to_json).collect::<Vec<_>>(),
         })
     }
 
@@ -72,6 +73,8 @@ impl Report {
             rows: list(fields, "rows", Row::from_json),
             differences: list(fields, "differences", Difference::from_json),
             deliberate: list(fields, "deliberate", Deliberate::from_json),
+            sequences: Option::from_iter(list(fields, "sequences", Sequence::from_json))
+                .ok_or("one of the \"sequences\" is incomplete")?,
         })
     }
 }

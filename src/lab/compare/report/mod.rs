@@ -11,17 +11,20 @@ mod fault_page;
 mod faults;
 mod html;
 mod json;
+mod sequence;
 mod table;
 
 pub use fault_page::fault_page;
 pub use faults::FaultReport;
 pub use html::page;
+pub use sequence::Sequence;
 pub use table::table;
 
 use crate::common::time;
 use crate::compare::data_dirs::{CASES, Refusal};
 use crate::compare::launch::side::SideInfo;
 use crate::compare::operators;
+use crate::compare::protocol::deliberate::RULES;
 use crate::compare::verdict::deliberate::{self, TABLE};
 use crate::compare::verdict::difference;
 
@@ -116,6 +119,8 @@ pub struct Report {
     pub differences: Vec<Difference>,
     /// The whole list of deliberate differences.
     pub deliberate: Vec<Deliberate>,
+    /// The messages between members, for each story of `compare protocol`.
+    pub sequences: Vec<Sequence>,
 }
 
 impl Report {
@@ -168,7 +173,15 @@ impl Report {
             scenario: shown_by(entry),
             seen: met(entry.id) as u64,
         });
-        self.deliberate = list.collect();
+        let of_protocol =
+            RULES.iter().filter(|_| !self.sequences.is_empty()).map(|rule| Deliberate {
+                id: rule.id.to_owned(),
+                reason: rule.reason.replace('`', ""),
+                reference: "docs/reference/compare-protocol.md".to_owned(),
+                scenario: "protocol".to_owned(),
+                seen: self.sequences.iter().map(|sequence| sequence.count(rule.id)).sum(),
+            });
+        self.deliberate = of_protocol.chain(list).collect();
     }
 
     /// Reports each deliberate difference that its scenario did not show between Java and
@@ -210,6 +223,7 @@ impl Report {
         }
         self.took_ms = self.took_ms.saturating_add(other.took_ms);
         self.rows.extend(other.rows);
+        self.sequences.extend(other.sequences);
         self.differences.extend(other.differences);
         for entry in other.deliberate {
             match self.deliberate.iter_mut().find(|mine| mine.id == entry.id) {
@@ -272,6 +286,7 @@ pub(crate) mod tests {
                     ..Row::default()
                 },
             ],
+            sequences: Vec::new(),
             differences: vec![
                 Difference {
                     kind: "scenario".into(),

@@ -1,0 +1,100 @@
+//! Pairs the messages of two runs of a story, and judges each pair.
+
+use std::collections::BTreeMap;
+
+use super::deliberate;
+use super::mask::mask;
+use super::recording::{Entry, Recording};
+use super::select::select;
+use crate::trace::Port;
+
+/// A message of one side, or the corresponding ones of both.
+#[derive(Debug, Clone)]
+pub struct Pairing {
+    pub step: usize,
+    pub left: Option<Entry>,
+    pub right: Option<Entry>,
+}
+
+/// The result of comparing a pair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Same,
+    /// Only one side has sent it, as may happen between two runs of Java.
+    Timing,
+    Deliberate,
+    Different,
+}
+
+impl Pairing {
+    /// The ids of the deliberate differences in it.
+    pub fn rules(&self) -> Vec<&'static str> {
+        let mut ids =
+            Vec::from_iter(self.left.iter().chain(&self.right).filter_map(|it| it.deliberate));
+        ids.dedup();
+        ids
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        match (&self.left, &self.right) {
+            (Some(left), Some(right)) if left.content != right.content => Verdict::Different,
+            (Some(only), None) | (None, Some(only)) if only.is_optional => Verdict::Timing,
+            (Some(only), None) | (None, Some(only)) if !only.is_extra => Verdict::Different,
+            _ if self.rules().is_empty() => Verdict::Same,
+            _ => Verdict::Deliberate,
+        }
+    }
+}
+
+/// The pairs, in the order of the left side, as far as both sides have come.
+pub fn compare(left: &Recording, right: &Recording) -> Vec<Pairing> {
+    let mut lefts = select(left);
+    let mut rights = select(right);
+    deliberate::apply(&mut lefts, left.mode, &mut rights, right.mode);
+    deliberate::apply(&mut rights, right.mode, &mut lefts, left.mode);
+    mask(&mut lefts);
+    mask(&mut rights);
+    let steps = 0..left.steps.len().min(right.steps.len());
+    steps.flat_map(|step| align(step, &lefts, &rights)).collect()
+}
+
+fn align(step: usize, lefts: &[Entry], rights: &[Entry]) -> Vec<Pairing> {
+    let lefts = lefts.iter().filter(|entry| entry.step == step);
+    let mut pairs =
+        Vec::from_iter(lefts.map(|left| Pairing { step, left: Some(left.clone()), right: None }));
+    // For each direction, the place after its last pair. A packet out of order finds no partner.
+    let mut places = BTreeMap::new();
+    let mut unpaired = Vec::new();
+    let mut last_place = 0;
+    for right in rights.iter().filter(|entry| entry.step == step) {
+        let is_ordered = right.message.port == Port::Quorum;
+        let place = places.entry(right.direction()).or_insert(0);
+        let mut open = pairs.iter_mut().enumerate().skip(if is_ordered { *place } else { 0 });
+        let partner = open.find(|(_, pair)| {
+            pair.right.is_none() && pair.left.as_ref().is_some_and(|left| correspond(left, right))
+        });
+        match partner {
+            Some((index, pair)) => {
+                pair.right = Some(right.clone());
+                *place = index + 1;
+                last_place = *place;
+            }
+            None => unpaired.push((last_place.max(*place), right.clone())),
+        }
+    }
+    unpaired.sort_by_key(|(place, _)| *place);
+    for (place, right) in unpaired.into_iter().rev() {
+        pairs.insert(place, Pairing { step, left: None, right: Some(right) });
+    }
+    pairs
+}
+
+fn correspond(left: &Entry, right: &Entry) -> bool {
+    let agree = |name| left.content.get(name) == right.content.get(name);
+    !left.is_extra
+        && !right.is_extra
+        && left.direction() == right.direction()
+        && left.content.kind == right.content.kind
+        && left.is_optional == right.is_optional
+        && (!left.is_optional || (agree("round") && agree("candidate")))
+}

@@ -1,0 +1,107 @@
+//! Chooses the messages that do not depend on timing.
+//!
+//! All packets of a quorum connection count, but of its pings only the last of each step. The number
+//! and the order of votes differ from run to run, so only these count: the last vote of each voter in
+//! an election, the last answer that a new server gets from each voter, and, if both sides have them,
+//! the other votes of looking servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::recording::{Entry, RecordedStep, Recording};
+use crate::proto::SessionId;
+use crate::trace::{Message, Port, Value};
+
+/// The entries, in the order in which they were sent.
+pub(super) fn select(recording: &Recording) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    let mut reported = BTreeMap::new();
+    let mut leader = None;
+    for (number, step) in recording.steps.iter().enumerate() {
+        let is_election = step.leader != leader;
+        leader = step.leader;
+        let mut rest = step.messages.iter();
+        while let Some(message) = rest.next() {
+            let later = rest.clone().filter(|other| is_same_way(message, other));
+            let mut entry = Entry::new(number, message);
+            let presence = match message.port {
+                _ if message.content.kind == "CLOSE" => Presence::Ignored,
+                Port::Election => of_election(message, later, step, is_election),
+                Port::Quorum => {
+                    add_reported_sessions(&mut entry, reported.entry(message.from).or_default());
+                    of_quorum(message, later, step)
+                }
+            };
+            entry.is_optional = presence == Presence::Optional;
+            entries.extend((presence != Presence::Ignored).then_some(entry));
+        }
+    }
+    entries
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Presence {
+    Required,
+    Optional,
+    Ignored,
+}
+
+/// `later` are the step's later messages of this kind and direction.
+fn of_election<'a>(
+    message: &Message,
+    mut later: impl Iterator<Item = &'a Message> + Clone,
+    step: &RecordedStep,
+    is_election: bool,
+) -> Presence {
+    let is_looking = |vote: &Message| vote.content.has_text("state", "LOOKING");
+    if later.clone().any(|other| other.content == message.content) {
+        return Presence::Ignored;
+    }
+    let is_last = !later.any(|other| is_looking(other) == is_looking(message));
+    let is_between_running = runs(step, message.from) && runs(step, message.to);
+    match message.content.kind {
+        "HELLO" => Presence::Optional,
+        "VOTE" if is_looking(message) => match is_election && is_last && is_between_running {
+            true => Presence::Required,
+            false => Presence::Optional,
+        },
+        "VOTE" if is_election || !is_last || step.started != Some(message.to) => Presence::Ignored,
+        _ => Presence::Required,
+    }
+}
+
+fn of_quorum<'a>(
+    message: &Message,
+    mut later: impl Iterator<Item = &'a Message>,
+    step: &RecordedStep,
+) -> Presence {
+    let is_ignored = if message.content.is_periodic() {
+        let has_ended = !runs(step, message.from) || !runs(step, message.to);
+        has_ended || later.any(|other| other.content.is_periodic())
+    } else {
+        // A learner may call before its leader is ready, and then calls again.
+        let is_answer = |other: &Message| {
+            other.connection == message.connection && other.content.kind == "LEADERINFO"
+        };
+        let is_call = matches!(message.content.kind, "FOLLOWERINFO" | "OBSERVERINFO");
+        is_call && !step.messages.iter().any(is_answer) && later.next().is_some()
+    };
+    if is_ignored { Presence::Ignored } else { Presence::Required }
+}
+
+fn runs(step: &RecordedStep, id: u16) -> bool {
+    step.running.contains(&id)
+}
+
+fn is_same_way(one: &Message, other: &Message) -> bool {
+    one.from == other.from && one.to == other.to && one.content.kind == other.content.kind
+}
+
+/// Timing decides which PING names a session. So each stands for all that its sender has named so far.
+fn add_reported_sessions(entry: &mut Entry, reported: &mut BTreeSet<(SessionId, i32)>) {
+    for value in entry.values_mut() {
+        if let Value::Sessions(sessions) = value {
+            reported.extend(sessions.drain(..));
+            sessions.extend(reported.iter());
+        }
+    }
+}
