@@ -16,6 +16,7 @@ use crate::jute::OutputExt;
 use crate::metrics::ServerMetrics;
 use crate::proto::multi::MultiOp;
 use crate::proto::{Code, CreateMode, SessionId, reads};
+use crate::server::prep::is_decodable;
 use crate::server::request::Request;
 use crate::server::request_body::RequestBody;
 use zabkeeper_store::session::{
@@ -142,11 +143,13 @@ pub fn check_upgrade_session(
 }
 
 /// Whether the request creates an ephemeral node. Compat: checks only create, create2 and multi.
-/// Flags without a mode are an error even here.
+/// Outside a multi, flags without a mode are an error even here.
 fn creates_ephemeral(body: &RequestBody) -> Result<bool, Code> {
     let is_ephemeral = |flags: i32| CreateMode::from_flag(flags).map(CreateMode::is_ephemeral);
     match body {
         RequestBody::Create(create) | RequestBody::Create2(create) => is_ephemeral(create.flags),
+        // Java fails to decode it here, and leaves the answer to the leader.
+        RequestBody::Multi(multi) if !multi.ops.iter().all(is_decodable) => Ok(false),
         RequestBody::Multi(multi) => {
             for op in &multi.ops {
                 if let MultiOp::Create(create) | MultiOp::Create2(create) = op
@@ -216,8 +219,8 @@ mod tests {
         };
         check(multi(&[0, 2]), Ok(false));
         check(multi(&[0, 3]), Ok(true));
-        check(multi(&[1, 9]), Ok(true));
-        check(multi(&[9, 1]), Err(Code::BadArguments));
+        check(multi(&[1, 9]), Ok(false));
+        check(multi(&[9, 1]), Ok(false));
     }
 
     #[test]

@@ -40,6 +40,7 @@ pub use changes::{OutstandingChanges, Pending, PendingNode};
 pub use delete::deletable_parent_path;
 pub use ensemble::{Ensemble, ReconfigRefusal};
 pub use lifetime::Lifetime;
+pub use multi::is_decodable;
 
 use log::Level;
 use quota_log::QuotaLog;

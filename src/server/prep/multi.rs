@@ -98,7 +98,7 @@ fn error(code: Code) -> Txn {
 
 /// Whether `MultiOperationRecord.deserialize` accepts the operation: no reads, and no creates
 /// without ttl that have unknown flags or flags of a TTL mode.
-fn is_decodable(op: &MultiOp) -> bool {
+pub fn is_decodable(op: &MultiOp) -> bool {
     match op {
         MultiOp::Create(request)
         | MultiOp::Create2(request)
