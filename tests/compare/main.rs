@@ -15,6 +15,7 @@ mod operators;
 mod protocol;
 mod replay;
 mod report;
+mod roles;
 mod servers;
 #[path = "../support/skip.rs"]
 mod skip;

@@ -8,6 +8,7 @@ mod protocol;
 mod record;
 mod replay;
 mod report;
+mod roles;
 pub mod run;
 mod scripts;
 mod sides;
@@ -25,6 +26,7 @@ use protocol::ProtocolArgs;
 use record::RecordArgs;
 use replay::ReplayArgs;
 use report::ReportArgs;
+use roles::RolesArgs;
 use scripts::RunArgs;
 
 /// Compares two ZooKeeper servers: their answers, and their files.
@@ -49,6 +51,9 @@ pub enum Command {
     /// Compare admin commands, metrics for Prometheus and audit logs, in each role.
     #[command(after_help = after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
     Operators(OperatorsArgs),
+    /// Compare the answers of a leader, a follower, an observer and a read-only server.
+    #[command(after_help = after_help("roles --role leader,follower --chain upgrades", SAME, DIFFERENT))]
+    Roles(RolesArgs),
     /// Play the same stories on ensembles of both, and compare the messages between their members.
     #[command(after_help = after_help("protocol --story writes,failover --html protocol.html", SAME, DIFFERENT))]
     Protocol(ProtocolArgs),
@@ -100,6 +105,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
         None => scripts::run(&args.run),
         Some(Command::DataDirs(args)) => data_dirs::run(args),
         Some(Command::Operators(args)) => operators::run(args),
+        Some(Command::Roles(args)) => roles::run(args),
         Some(Command::Protocol(args)) => protocol::run(args),
         Some(Command::Faults(args)) => faults::run(args),
         Some(Command::FaultTrial(args)) => trial::run(args).map(|()| true),

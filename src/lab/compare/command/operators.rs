@@ -120,6 +120,7 @@ fn compare(left: &Facts, right: &Facts, report: &mut Report) {
 }
 
 fn implementation(spec: &SideSpec) -> anyhow::Result<Implementation> {
+    anyhow::ensure!(spec.placement.is_none(), "{spec}: this comparison has all roles: name none");
     let why = || format!("{spec}: this comparison needs servers that it starts: java or zabkeeper");
     spec.server.implementation()?.with_context(why)
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::compare::launch::flavor::{Flavor, PLAIN, RANDOM};
 use crate::compare::launch::side::SideInfo;
-use crate::compare::launch::side_spec::{SideSpec, side_info};
+use crate::compare::launch::side_spec::{ServerSpec, SideSpec, side_info};
 use crate::compare::report::{self, Report, Row};
 use crate::compare::script::Script;
 use crate::compare::script::random::{Plan, sequence};
@@ -232,7 +232,11 @@ impl Shared<'_> {
     fn run_one(&self, work: &Work, pair: &mut Pair) -> Result<(), PairError> {
         let begin = Instant::now();
         let script = work.source.script();
-        let compared = pair.run(&script)?;
+        let mut compared = pair.run(&script)?;
+        if self.has_java_member_hung(&compared) {
+            eprintln!("{}: Java has left a request unanswered; repeating it once", work.place);
+            compared = pair.run(&script)?;
+        }
         self.operations.fetch_add(compared.operations as u64, Ordering::Relaxed);
         self.scripts.fetch_add(1, Ordering::Relaxed);
         let mut found: Vec<report::Difference> = Vec::new();
@@ -246,10 +250,15 @@ impl Shared<'_> {
         if compared.unexplained().is_some() {
             let number = self.different.fetch_add(1, Ordering::Relaxed);
             // Shortening needs empty servers, and leaves empty ones behind.
-            pair.renew()?;
             let is_shrunk = self.bench.shrinks && number < SHRUNK_MAX;
+            if is_shrunk {
+                pair.renew()?;
+            }
             found.extend(self.unexplained(work, &script, compared.clone(), pair, is_shrunk)?);
-            pair.renew()?;
+            // An ensemble takes seconds to start, and each script begins by emptying the tree.
+            if is_shrunk || self.bench.left.placement.is_none() || pair.has_lost_a_server() {
+                pair.renew()?;
+            }
         } else if pair.has_lost_a_server() {
             // The difference is deliberate, but the next script needs both servers.
             pair.renew()?;
@@ -257,6 +266,16 @@ impl Shared<'_> {
         let took = begin.elapsed().as_millis() as u64;
         self.add(work, &compared, found, took);
         Ok(())
+    }
+
+    /// Rarely, a member of Java's does not answer the read at the end of a pipeline.
+    fn has_java_member_hung(&self, compared: &Compared) -> bool {
+        let is_unanswered = |lines: &[String]| lines.iter().any(|line| line.ends_with("< nothing"));
+        matches!(self.bench.left.server, ServerSpec::Java(_))
+            && self.bench.left.placement.is_some()
+            && compared
+                .unexplained()
+                .is_some_and(|it| is_unanswered(&it.left) && !is_unanswered(&it.right))
     }
 
     fn entry(&self, work: &Work, script: &Script, found: &Difference) -> report::Difference {

@@ -8,6 +8,9 @@ const UNORDERED: &[&str] = &["stat", "cons", "dump", "wchc", "wchp", "envi", "mn
 /// Words whose numbers describe the tree and its watches. Nothing in them is masked.
 const EXACT: &[&str] = &["ruok", "isro", "wchs", "gtmk", "srst", "crst"];
 
+/// The lines of `conf` with ports, which each server has for itself.
+const WITH_PORTS: &[&str] = &["clientPort=", "electionPort=", "quorumPort=", "server."];
+
 /// Only a JVM has these in `mntr`.
 const JVM: &[&str] = &["zk_jvm_", "zk_process_"];
 
@@ -44,7 +47,9 @@ fn line(name: &str, line: &str) -> Option<String> {
         "conf" if line.starts_with("data") => {
             return Some(line.split('=').next().unwrap_or_default().to_owned());
         }
-        "conf" if !line.starts_with("clientPort=") => return Some(line.to_owned()),
+        "conf" if !WITH_PORTS.iter().any(|key| line.starts_with(key)) => {
+            return Some(line.to_owned());
+        }
         // The session of this connection is closed. The connection may already be gone, or not.
         "cons" if line.contains(",lop=CLOS,") => return None,
         _ => {}

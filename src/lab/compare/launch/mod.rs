@@ -3,6 +3,7 @@
 
 mod error;
 pub mod flavor;
+pub mod placement;
 pub mod process;
 pub mod protection;
 pub mod side;

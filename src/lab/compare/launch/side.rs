@@ -1,5 +1,6 @@
 //! One of the two compared servers: its address, and its process if this program has started it.
 
+use super::placement::{Placed, Role};
 use super::{Implementation, LaunchError, Server};
 use crate::client::Endpoint;
 
@@ -36,6 +37,7 @@ pub struct Side {
 enum SideServer {
     At(Endpoint),
     Started(Box<Server>),
+    Placed(Box<Placed>),
 }
 
 impl Side {
@@ -49,11 +51,22 @@ impl Side {
         Side { name: name.to_owned(), server: SideServer::Started(Box::new(server)) }
     }
 
+    /// A member of an ensemble that this program has started. All of it ends with the side.
+    pub fn placed(name: &str, placed: Placed) -> Side {
+        Side { name: name.to_owned(), server: SideServer::Placed(Box::new(placed)) }
+    }
+
+    /// Whether it was started as a read-only server.
+    pub fn is_read_only(&self) -> bool {
+        matches!(&self.server, SideServer::Placed(placed) if placed.placement.role == Role::ReadOnly)
+    }
+
     /// The address and the settings for clients.
     pub fn endpoint(&self) -> Endpoint {
         match &self.server {
             SideServer::At(endpoint) => endpoint.clone(),
             SideServer::Started(server) => server.endpoint(),
+            SideServer::Placed(placed) => placed.server.endpoint(),
         }
     }
 
@@ -62,12 +75,16 @@ impl Side {
         match &mut self.server {
             SideServer::At(_) => None,
             SideServer::Started(server) => Some(server),
+            SideServer::Placed(placed) => Some(&mut placed.server),
         }
     }
 
     /// Restarts the server with an empty data directory. Returns false if this program has not
     /// started it.
     pub fn renew(&mut self) -> Result<bool, LaunchError> {
+        if let SideServer::Placed(placed) = &mut self.server {
+            return placed.renew().map(|()| true);
+        }
         let Some(server) = self.server() else { return Ok(false) };
         server.kill();
         server.clear_data()?;

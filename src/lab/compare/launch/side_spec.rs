@@ -1,5 +1,6 @@
 //! A side as given on the command line: `HOST:PORT` of a running server, or `java[:HOME]` and
-//! `zabkeeper[:BINARY]` for one to start. Before that its [`Protection`] may stand.
+//! `zabkeeper[:BINARY]` for one to start. Before that its [`Placement`] and its [`Protection`] may
+//! stand.
 
 use std::fmt;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -7,6 +8,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use super::placement::Placement;
 use super::protection::Protection;
 use super::side::{Side, SideInfo};
 use super::{Implementation, LaunchError, Server, Setup, release_of};
@@ -20,6 +22,8 @@ pub struct SideSpec {
     pub server: ServerSpec,
     /// TLS and SASL.
     pub protection: Protection,
+    /// `None` for a server alone.
+    pub placement: Option<Placement>,
 }
 
 /// A server to compare.
@@ -37,14 +41,19 @@ impl FromStr for SideSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<SideSpec, String> {
+        let (placement, text) = Placement::take(text)?;
         let (protection, server) = Protection::take(text);
-        Ok(SideSpec { server: server.parse()?, protection })
+        let side = SideSpec { server: server.parse()?, protection, placement };
+        if side.is_running() && placement.is_some() {
+            return Err(format!("{server} has its role already: give only its address"));
+        }
+        Ok(side)
     }
 }
 
 impl From<ServerSpec> for SideSpec {
     fn from(server: ServerSpec) -> SideSpec {
-        SideSpec { server, protection: Protection::default() }
+        SideSpec { server, protection: Protection::default(), placement: None }
     }
 }
 
@@ -79,6 +88,7 @@ fn is_port(text: &str) -> bool {
 
 impl fmt::Display for SideSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.placement.iter().try_for_each(|placement| write!(f, "{placement},"))?;
         write!(f, "{}{}", self.protection, self.server)
     }
 }
@@ -126,7 +136,12 @@ impl SideSpec {
             (_, Some(implementation)) => {
                 let name = implementation.to_string();
                 let setup = Setup { protection: self.protection.clone(), ..setup.clone() };
-                Ok(Side::started(&name, Server::start(&implementation, &setup)?))
+                Ok(match self.placement {
+                    Some(placement) => {
+                        Side::placed(&name, placement.start(&implementation, &setup)?)
+                    }
+                    None => Side::started(&name, Server::start(&implementation, &setup)?),
+                })
             }
             (_, None) => Err(LaunchError::Missing(format!("{self} cannot be started"))),
         }
@@ -158,13 +173,24 @@ mod tests {
             "zabkeeper",
             "zabkeeper:target/x",
             "tls=a.pem,java",
+            "read-only,java",
+            "follower+upgrades,tls=a.pem,java",
             "mtls=a=b.pem,sasl=jaas.conf,127.0.0.1:2181",
         ] {
             assert_eq!(text.parse::<SideSpec>().unwrap().to_string(), text);
         }
         let addr = "localhost:2181".parse::<SideSpec>().unwrap();
         assert!(matches!(addr.server, ServerSpec::At(addr) if addr.port() == 2181));
-        for text in ["", "perl", "127.0.0.1", "127.0.0.1:x", "tls=a.pem", "ssl=a,java"] {
+        for text in [
+            "",
+            "perl",
+            "127.0.0.1",
+            "127.0.0.1:x",
+            "tls=a.pem",
+            "ssl=a,java",
+            "leader+x,java",
+            "leader,127.0.0.1:1",
+        ] {
             assert!(text.parse::<SideSpec>().is_err(), "{text}");
         }
     }

@@ -16,6 +16,7 @@ use crate::compare::drive::words;
 use crate::compare::script::{Action, Call, Passwd, Request, Script, Step};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{GetAclResponse, GetDataResponse, SetAclRequest, SyncResponse};
+use crate::proto::multi::{MultiOperationRecord, MultiResponse};
 use crate::proto::{Acl, Code, OpCode, Zxid};
 use crate::tree::quotas::{QUOTA_ZOOKEEPER, StatsTrack, TEXT_BYTES_MAX};
 
@@ -119,6 +120,16 @@ pub const TABLE: &[Deliberate] = &[
                  BADARGUMENTS.",
         scenario: "poison/create_ttl_without_a_ttl_flag",
         matches: poisonous_ttl,
+        ..SHOWN
+    },
+    Deliberate {
+        id: "half-decoded-multi",
+        reason: "If a local session sends Java's leader a multi that it cannot decode, it commits \
+                 the operations before the bad one, and answers OK. zabkeeper answers \
+                 MARSHALLINGERROR and changes nothing, as Java does for all other sessions.",
+        scenario: "multi/undecodable_elements_of_multi",
+        is_certain: false,
+        matches: half_decoded_multi,
         ..SHOWN
     },
     Deliberate {
@@ -411,6 +422,21 @@ impl<'a> StepAnswers<'a> {
 fn undecodable_write(case: &Case<'_>) -> bool {
     let is_write = case.any_op().is_some_and(|op| op.is_change() && op != OpCode::Multi);
     is_write && is_one_zxid_later(case)
+}
+
+/// Java has answered fewer operations than the multi has.
+fn half_decoded_multi(case: &Case<'_>) -> bool {
+    let Some(Ok(java)) = case.java.reply().map(Reply::decode::<MultiResponse>) else {
+        return false;
+    };
+    let is_longer = match (case.request(), case.any()) {
+        (Some(Request::Multi(multi)), _) => multi.ops.len() > java.results.len(),
+        (_, Some((OpCode::Multi, body))) => {
+            MultiOperationRecord::decode(&mut Input::unbounded(body)).is_err()
+        }
+        _ => false,
+    };
+    is_longer && case.here.code() == Some(Code::MarshallingError)
 }
 
 /// Both could not decode it, and zabkeeper used another zxid.

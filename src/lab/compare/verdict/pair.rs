@@ -10,7 +10,7 @@ use crate::compare::launch::LaunchError;
 use crate::compare::launch::flavor::Flavor;
 use crate::compare::launch::side::Side;
 use crate::compare::launch::side_spec::SideSpec;
-use crate::compare::script::Script;
+use crate::compare::script::{Action, Script};
 
 /// The reason why two servers cannot be compared.
 #[derive(Debug, thiserror::Error)]
@@ -72,7 +72,10 @@ impl Pair {
 
     /// Whether a server did not show its tree after the last script, and so may have ended.
     pub fn has_lost_a_server(&self) -> bool {
-        self.controls.iter().any(Option::is_none)
+        self.sides
+            .iter()
+            .zip(&self.controls)
+            .any(|(side, control)| control.is_none() && !side.is_read_only())
     }
 
     /// Restarts with empty servers, unless they were running before.
@@ -93,6 +96,9 @@ pub fn play(
     script: &Script,
     is_checked: bool,
 ) -> Result<Transcript, PairError> {
+    if side.is_read_only() {
+        return Ok(play_read_only(side, script));
+    }
     let failed = |error| PairError::ControlSession { name: side.name.clone(), error };
     // The session may have ended since the last script, which is no error.
     let mut control = match kept.take() {
@@ -113,6 +119,20 @@ pub fn play(
         Err(error) => transcript.add_end(script.steps.len(), &error.to_string()),
     }
     Ok(transcript)
+}
+
+/// The tree cannot change, and each client has to accept such a server.
+fn play_read_only(side: &Side, script: &Script) -> Transcript {
+    let mut script = script.clone();
+    for step in &mut script.steps {
+        if let Action::Open(hello) | Action::Take { hello, .. } = &mut step.action {
+            hello.read_only = hello.read_only.map(|_| true);
+        }
+    }
+    let mut driver = Driver::new(side.endpoint());
+    driver.play(&script);
+    driver.collect();
+    driver.finish()
 }
 
 fn prepared(side: &Side, is_checked: bool) -> Result<ControlSession, ControlSessionError> {

@@ -5,6 +5,7 @@
 //! describe the group.
 
 pub mod malformed;
+pub mod new_sessions;
 mod scenario;
 pub mod words;
 
