@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # The checks that run nothing of the product: formatting, lints, documentation, dependencies, the
-# shell scripts. A warning is an error.
+# Go source and the shell scripts. A warning is an error.
 #
 #   scripts/check.sh [--quick] [--no-install]
 #
-# --quick leaves out the documentation and the dependencies.
+# --quick leaves out the documentation, the dependencies and Go.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -59,6 +59,12 @@ if [ -z "$quick" ] && has_linter cargo-deny ensure_cargo_deny "$target"; then
   else
     step "cargo deny: the advisories could not be fetched, left out"
   fi
+fi
+
+if [ -z "$quick" ] && has_linter go ensure_go; then
+  step "gofmt, go vet"
+  gofmt tests/porcupine/main.go | diff -u tests/porcupine/main.go -
+  (cd tests/porcupine && with_progress linting go vet)
 fi
 
 if has_linter shellcheck ensure_shellcheck; then

@@ -80,6 +80,16 @@ ensure_debian_trees() { # TARGET_DIR
     --variant=essential --include=zookeeperd,iproute2,openssl bookworm new "$(debian_mirror)"
 }
 
+# Builds tests/porcupine each time, which Go's cache makes quick.
+ensure_porcupine() { # TARGET_DIR
+  ensure_go || return 1
+  (
+    cd "$setup_top/tests/porcupine" || exit
+    GOPROXY=off go mod download 2>/dev/null || installing_allowed "the Go module Porcupine" || exit
+    [ -n "${is_announcing:-}" ] || with_progress "building Porcupine" go build -buildvcs=false -o "$1/porcupine"
+  ) && export ZABKEEPER_PORCUPINE="$1/porcupine"
+}
+
 get_usual_tools() { # TARGET_DIR COMMITS
   local commit
   usual_tool PROGRAMS "tests that need python3, jq, git or openssl" ensure_programs python3 jq git openssl
@@ -108,6 +118,7 @@ get_tools_of_all() { # TARGET_DIR
   optional_tool HELM "the chart's lint" ensure_helm "$1"
   optional_tool PODMAN "tests of the images" ensure_podman "$1"
   optional_tool JMX_EXPORTER "a running jmx_exporter (its pages are compared as recorded)" ensure_jmx_exporters "$1"
+  usual_tool PORCUPINE "Porcupine's check of linearizability" ensure_porcupine "$1"
   optional_tool KAFKA "the story of Kafka" ensure_application "$1" kafka
   # The oldest and the newest; scripts/test-java-releases.sh fetches those between them.
   for version in 3.4.14 3.9.7 3.10.0; do

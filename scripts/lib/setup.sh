@@ -137,6 +137,10 @@ ensure_cargo_deny() { # TARGET_DIR
     cargo install --quiet --locked --debug --root "$1/cargo-deny" --version '~0.19' cargo-deny </dev/null >&2
 }
 
+ensure_go() {
+  { type -P go && type -P gofmt; } >/dev/null || apt_install golang-go
+}
+
 rust_wanted() {
   sed -n -E 's/^rust-version *= *"([0-9.]+)"/\1/p' "$setup_top/Cargo.toml"
 }

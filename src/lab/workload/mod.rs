@@ -9,6 +9,8 @@ mod connection;
 mod history;
 mod plan;
 mod records;
+#[cfg(feature = "testing")]
+mod register_calls;
 mod round;
 mod rules;
 mod session;
