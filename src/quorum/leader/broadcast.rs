@@ -411,7 +411,6 @@ impl Broadcast {
         if actions.is_empty() && !state.awaits_confirmation() {
             return;
         }
-        let metrics = self.peer.metrics();
         let mut committed = Vec::with_capacity(actions.len());
         let mut to_flush = Vec::new();
         for action in actions {
@@ -423,8 +422,6 @@ impl Broadcast {
             match action {
                 ProposalAction::Commit(entry) => committed.push(entry),
                 ProposalAction::CommitReconfig { entry, designated_leader } => {
-                    let latency_ms = time::wall_ms().saturating_sub(entry.header.time);
-                    metrics.quorum_ack_latency.add(latency_ms);
                     self.queue_commits(&state, &mut committed);
                     self.commit_reconfig(&state, &entry, designated_leader);
                 }

@@ -231,8 +231,8 @@ impl Learner<'_> {
     fn follow_leader(&mut self, master: Option<QuorumServer>) -> Result<(), FollowError> {
         self.peer.set_zab_state(ZabState::Discovery);
         let leader = self.find_leader()?;
-        let started = Instant::now();
         let (mut stream, mut packet) = self.register_with_leader(&master.unwrap_or(leader))?;
+        let started = Instant::now();
         // `syncWithLeader` until UPTODATE, and then `processPacket`.
         while self.process_packets(packet, &mut stream)?.is_continue() && self.peer.is_running() {
             if stream.core.is_serving() && !self.is_synced {
@@ -696,7 +696,9 @@ impl Learner<'_> {
         if self.kind == LearnerKind::Follower {
             let (metrics, wall_ms) = (self.peer.metrics(), time::wall_ms());
             metrics.learner_proposal_received_count.add(entries.len() as i64);
-            metrics.proposal_latency.add_all(entries.iter().map(|entry| age_ms(entry, wall_ms)));
+            metrics
+                .proposal_latency
+                .add_all(entries.iter().filter_map(|entry| age_ms(entry, wall_ms)));
         }
     }
 
@@ -707,7 +709,9 @@ impl Learner<'_> {
         });
         let (metrics, wall_ms) = (self.peer.metrics(), time::wall_ms());
         metrics.learner_commit_received_count.add(entries.clone().count() as i64);
-        metrics.commit_propagation_latency.add_all(entries.map(|entry| age_ms(entry, wall_ms)));
+        metrics
+            .commit_propagation_latency
+            .add_all(entries.filter_map(|entry| age_ms(entry, wall_ms)));
     }
 
     /// For the actions before `StartServing`.
@@ -787,9 +791,9 @@ impl Learner<'_> {
     }
 }
 
-/// The age of the transaction, by the clocks of two machines.
-fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> i64 {
-    now_ms.saturating_sub(entry.header.time).max(0)
+/// The age of the transaction, by the clocks of two machines. Java counts no negative one.
+fn age_ms(entry: &TxnLogEntry, now_ms: WallMs) -> Option<i64> {
+    Some(now_ms.saturating_sub(entry.header.time)).filter(|age_ms| *age_ms >= 0)
 }
 
 /// Handles a packet and all that have arrived after it. A snapshot ends the batch, because its data
