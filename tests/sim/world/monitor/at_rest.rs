@@ -44,13 +44,33 @@ pub fn check_at_rest(ensemble: &mut Ensemble) {
     super::with(|monitor, kernel| monitor.at_rest(kernel, voter));
     // A Java-like leader puts wrong digests into its transactions.
     let parts = if ensemble.settings.has_java { &WRONG_TREE[2..] } else { &WRONG_TREE[..] };
-    let Some((sid, line)) = parts.iter().find_map(|part| log::logged_since(0, part).pop()) else {
+    check_mismatches(ensemble, parts);
+}
+
+/// An excused mismatch covers what follows from it: the later lines of its server, and those of the
+/// others once that server has led them with its wrong tree.
+fn check_mismatches(ensemble: &Ensemble, parts: &[&str]) {
+    if kernel::with(|kernel| !parts.iter().any(|part| kernel.trace.text.contains(part))) {
         return;
-    };
-    if has_replayed_close_without_paths(ensemble, sid, &line) {
+    }
+    let mut excused = Vec::new();
+    let mut states = BTreeMap::new();
+    let mut has_spread = false;
+    for (sid, line) in log::logged_since(0, "").into_iter().rev() {
+        has_spread |= excused
+            .iter()
+            .any(|it| states.get(it).is_some_and(|state: &String| state.starts_with("leading")));
+        if let Some((_, state)) = line.split_once("Peer state changed: ") {
+            states.insert(sid, state.to_owned());
+        }
+        if has_spread || excused.contains(&sid) || !parts.iter().any(|part| line.contains(part)) {
+            continue;
+        }
+        if !has_replayed_close_without_paths(ensemble, sid, &line) {
+            fail("same-tree", &line);
+        }
         count("excused: the replay of a closeSession without paths");
-    } else {
-        fail("same-tree", &line);
+        excused.push(sid);
     }
 }
 
