@@ -26,7 +26,7 @@ top="${script%/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
-usual=(checks packages tests java-releases images hosts faults seeds mutants long-tls install)
+usual=(checks packages tests java-releases images hosts faults java-failover seeds mutants long-tls install)
 steps=("${usual[@]}" applications kubernetes arm64)
 declare -A purposes=(
   [checks]="formatting, lints, documentation and cargo deny"
@@ -36,6 +36,7 @@ declare -A purposes=(
   [images]="the images and the service, with the Debian package's binary"
   [hosts]="the archive's binary with glibc 2.17, in Debian 11, and on Debian 12's kernel"
   [faults]="compare faults, with the archive's binary"
+  [java-failover]="compare faults again, with failover=java"
   [seeds]="5,000 new seeds of the simulator, and the deeper search of elections"
   [mutants]="the deliberate bugs of the simulator and of the comparison"
   [long-tls]="2^24 records over one TLS 1.2 connection"
@@ -71,7 +72,8 @@ run_step() { # STEP
       with_packaged_binary scripts/test-kubernetes.sh images systemd
       ;;
     hosts) with_packaged_binary scripts/test-hosts.sh ;;
-    faults) compare_faults ;;
+    faults) compare_faults faults ;;
+    java-failover) compare_faults java-failover --set failover=java ;;
     seeds)
       { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
       scripts/simulate.sh --seeds 5000 --from "$(date +%s)0000"
@@ -140,13 +142,13 @@ with_packaged_binary() { # SCRIPT ARGUMENT...
   return "$status"
 }
 
-compare_faults() {
-  local status=0 json="$results/faults.json"
+compare_faults() { # NAME OPTION...
+  local status=0 json="$results/$1.json"
   need_packages
   { ensure_java && ensure_zookeeper "$PWD/target"; } || cannot_run "no Java ZooKeeper"
   { type -P jq && type -P ip; } >/dev/null || apt_install jq iproute2 || cannot_run "no jq or ip"
-  rm -rf "$json" "$results/faults"
-  "$binary" compare faults --json "$json" --html "$results/faults.html" --logs "$results/faults" || status=$?
+  rm -rf "$json" "${results:?}/$1"
+  "$binary" compare faults --json "$json" --html "$results/$1.html" --logs "$results/$1" "${@:2}" || status=$?
   [ -s "$json" ] || return 1
   # Where the control has run, the machine is not why another ensemble has not.
   jq -r '.cases[] | .case as $case

@@ -88,7 +88,8 @@ fn a_second_run_repeats_only_what_has_not_passed_for_this_commit() {
     }
     let project = Project::new();
     let usual = "check.sh package.sh test.sh test-java-releases.sh test-kubernetes.sh test-hosts.sh \
-                 zabkeeper simulate.sh cargo simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
+                 zabkeeper zabkeeper simulate.sh cargo \
+                 simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
     project.hook("test-kubernetes.sh", "[[ $ZABKEEPER == */debian/* ]]");
     project.hook("test-hosts.sh", "[[ $ZABKEEPER == */unpacked/bin/* ]]");
     project.hook("test.sh", "echo 'failed: storage torn'; exit 101");
@@ -154,7 +155,10 @@ fn what_could_not_run_is_neither_a_success_nor_a_failure() {
     ] {
         project.hook("zabkeeper", &format!(r#"cases='{{"case": "kill", {sides}}}'"#));
         project.check("faults", code, &[part]);
+        project.check("java-failover", code, &[part]);
     }
+    project.hook("zabkeeper", "[[ $* == *'--set failover=java' ]]");
+    project.check("faults java-failover", 1, &["FAILED faults", "PASSED java-failover"]);
 }
 
 #[test]
