@@ -7,6 +7,7 @@ pub mod fresh_reads;
 pub mod full_disk;
 pub mod large_values;
 pub mod leader_sync;
+pub mod javas_limits;
 mod javas_steps;
 mod leader_sync;
 pub mod learner_sync;
