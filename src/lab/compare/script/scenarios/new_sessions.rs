@@ -16,12 +16,19 @@ const REQUESTS: [(&str, &str); 8] = [
     ("read", r#"getChildren "/t" watch"#),
 ];
 
+const LAST: &str = r#"getChildren2 "/t""#;
+/// A race between two requests shows only in some sessions.
+const SESSIONS: [&str; 4] = ["a", "b", "c", "d"];
+
 /// Each request before each, and then a read, all in one write.
 pub fn all() -> Result<Vec<Scenario>, ScriptError> {
     let mut scenarios = Vec::new();
     for (first_name, first) in REQUESTS {
         for (second_name, second) in REQUESTS {
-            let text = format!("a open 20000\na {first} &\na {second} &\na getChildren2 \"/t\"");
+            let pipeline = |who| {
+                format!("{who} open 20000\n{who} {first} &\n{who} {second} &\n{who} {LAST}\n")
+            };
+            let text = SESSIONS.map(pipeline).concat();
             let name = format!("{first_name}_then_{second_name}");
             scenarios.push(Scenario {
                 group: "new_sessions",
