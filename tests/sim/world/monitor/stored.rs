@@ -34,13 +34,14 @@ impl Logs {
             return Ok(newest_snapshot(disk, REPLACING).map(|zxid| history.transaction(zxid)));
         }
         // No start takes logs without a snapshot.
-        let Some(snapshot) = newest_snapshot(disk, SNAPSHOTS) else { return Ok(Some(Zxid(0))) };
-        let snapshot = history.transaction(snapshot);
+        let Some(name) = newest_snapshot(disk, SNAPSHOTS) else { return Ok(Some(Zxid(0))) };
+        let snapshot = history.transaction(name);
         let mut end = snapshot;
         for (_, inode) in numbered(disk, dir, "log.") {
             let log = self.0.entry(inode).or_default();
             log.read(disk.inode(inode).bytes(View::Durable), history)?;
-            let Some((first, last)) = log.range.filter(|(_, last)| *last > snapshot) else {
+            // A start replays only what follows the name, which may be the start of an epoch.
+            let Some((first, last)) = log.range.filter(|(_, last)| *last > name) else {
                 continue;
             };
             let is_joined = history.previous(first) == end || (first <= end && end == snapshot);
