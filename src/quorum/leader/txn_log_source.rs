@@ -159,9 +159,10 @@ mod tests {
         let (old, new) = ([0x1_0000_0001, 0x1_0000_0002], 0x2_0000_0001);
         assert!(is_sent(&[old[0], old[1], new], old[1]));
         assert!(is_sent(&[old[0], old[1], new], 0x3_0000_0000));
-        // Java's server leaves its older logs beside a leader's snapshot.
+        // A learner leaves its older logs beside a leader's snapshot.
         assert!(!is_sent(&[old[0], old[1], new], 0x2_0000_0000));
         assert!(!is_sent(&[old[0], old[1], new], 0x1_0000_0009));
         assert!(!is_sent(&old, 0x1_0000_0009));
+        assert!(!is_sent(&old, 0x2_0000_0000));
     }
 }

@@ -329,9 +329,11 @@ impl TxnLogSync {
         may_be_removed || self.snapshots.iter().any(is_between)
     }
 
-    /// Whether the records so far end before a transaction up to `max` that a snapshot has.
+    /// Whether the records so far end before a snapshot up to `max`. A leader may have sent it, and then
+    /// the last of them may never have been committed. The start of the present epoch does not count.
     pub fn ends_before_a_snapshot(&self, max: Zxid) -> bool {
-        let is_later = |zxid: &Zxid| zxid.counter() != 0 && self.last < *zxid && *zxid <= max;
+        let is_present_start = |zxid: Zxid| zxid == max && begins_epoch(zxid);
+        let is_later = |zxid: &Zxid| self.last < *zxid && *zxid <= max && !is_present_start(*zxid);
         self.snapshots.iter().any(is_later)
     }
 
