@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Measures three members of Java and of zabkeeper after an operator's mistake, a double fault and many
 # large writes.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {

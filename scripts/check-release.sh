@@ -20,6 +20,7 @@
 #
 # Environment: ZOOKEEPER_HOME as for scripts/test.sh. Variables that name a binary, change the build or
 # shorten the tests are ignored.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 script="$(readlink -f "${BASH_SOURCE[0]}")"
 top="${script%/*/*}"

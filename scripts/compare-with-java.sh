@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compares zabkeeper with Java ZooKeeper on this machine: what they answer, what they leave on disk,
 # and how fast they are. docs/reference/compare.md says what is compared and what is masked.
+case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 
 usage() {
