@@ -13,7 +13,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::persistence::disk::Disk;
-use crate::persistence::{FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator};
+use crate::persistence::{
+    FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator, gap_end,
+};
 use crate::proto::{TxnLogEntry, Zxid};
 use crate::zab::sync_plan::TxnLogSync;
 
@@ -67,6 +69,9 @@ impl TxnLogSource {
         committed: Zxid,
         tree_bytes: u64,
     ) -> Result<bool, PersistenceError> {
+        if Some(peer) < gap_end(self.disk.as_ref(), &self.log_dir)? {
+            return Ok(false);
+        }
         let limit = (tree_bytes as f64 * self.snapshot_size_factor) as u64;
         let mut records = self.read(peer)?;
         if records.first.as_ref().is_none_or(|first| first.zxid() > peer) {
@@ -152,6 +157,21 @@ mod tests {
         });
         assert_eq!(limited, unlimited);
         limited
+    }
+
+    #[test]
+    fn a_hole_is_known_after_its_snapshot_was_removed() {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::default());
+        let dir = Path::new("/data");
+        let mut files =
+            FileTxnSnapLog::new(Arc::clone(&disk), dir, dir, SnapLogOptions::default()).unwrap();
+        disk.create(&dir.join("version-2/snapshot.0")).unwrap();
+        files.append(&entry(0x1_0000_0001)).unwrap();
+        files.continue_after(Zxid(0x1_0000_0009)).unwrap();
+        files.append(&entry(0x2_0000_0001)).unwrap();
+        files.commit().unwrap();
+        let source = TxnLogSource::new(&files, 0.0);
+        assert!(!source.is_worth_sending(Zxid(0x1_0000_0001), Zxid(0x2_0000_0001), 0).unwrap());
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! A member that has lost its logs and kept its snapshots, as after the loss of the disk of
 //! `dataLogDir`. It may lack transactions that it has acknowledged, so it
 //! [counts as empty](crate::guards::known_histories) until it has a leader's history. Java votes as usual.
+//! The same holds if it has lost a snapshot whose transactions are in none of its logs.
 //!
 //! It still offers its snapshot in elections, so an ensemble that has nothing else starts from that.
 //! A snapshot without epoch files is no loss: an operator has put it there.
@@ -11,7 +12,7 @@
 use std::io;
 
 use super::epoch_files::{EpochFiles, StartEpochs};
-use crate::persistence::{FileTxnSnapLog, PersistenceError};
+use crate::persistence::{FileTxnSnapLog, PersistenceError, gap_end};
 use crate::proto::{Epoch, Zxid};
 use crate::server::state::restore::describe_missing_logs;
 
@@ -19,8 +20,14 @@ use crate::server::state::restore::describe_missing_logs;
 pub fn load_epochs(files: &FileTxnSnapLog, last_logged: Zxid) -> io::Result<EpochFiles> {
     let stored = StartEpochs::read(files.snap_dir(), last_logged)?;
     let had_leader = stored.accepted.in_file > Some(Epoch(0)) && !stored.is_just_restored();
+    let needed = gap_end(files.disk().as_ref(), files.data_log_dir()).map_err(io::Error::other)?;
     if let Err(unsaved) = files.check_saved(last_logged) {
         log::error!("{unsaved}");
+    } else if let Some(needed) = needed.filter(|needed| had_leader && *needed > last_logged) {
+        log::warn!(
+            "The snapshot of {needed} is missing or unreadable, and the other files end with \
+             {last_logged}. This server counts as empty until it has synchronised with a leader"
+        );
     } else if had_leader && files.lacks_logs().map_err(io::Error::other)? {
         log::warn!(
             "{}. This server counts as empty until it has synchronised with a leader",

@@ -1,4 +1,4 @@
-//! Two empty files by which a start tells lost data from data that never existed. They need no free
+//! Empty files by which a start tells lost data from data that never existed. They need no free
 //! blocks, and Java ignores them.
 //!
 //! `unsaved.ZXID` exists while a running server saves its data again, after files were removed.
@@ -6,6 +6,9 @@
 //! `awaitsFirstTxn` says that nothing was logged after the newest snapshot, which a leader may have
 //! sent. It lies with the logs, and goes when the next one begins. So a directory with neither the
 //! mark nor a log has lost its logs.
+//!
+//! `gapBefore.ZXID` names the newest snapshot before which the logs may lack transactions. It
+//! outlives that snapshot. A start must reach it, and no DIFF may begin before it.
 //!
 //! Cleanup jobs search names for "log" and "snapshot", so these names have neither word.
 
@@ -17,6 +20,7 @@ use super::file_names::{ZxidFile, sort_data_dir};
 use crate::proto::Zxid;
 
 const UNSAVED_PREFIX: &str = "unsaved";
+const GAP_PREFIX: &str = "gapBefore";
 /// The mark of a log directory whose newest snapshot needs no log.
 pub const NO_LOG_FILE: &str = "awaitsFirstTxn";
 
@@ -79,4 +83,35 @@ pub(super) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) {
     {
         log::warn!("{error}");
     }
+}
+
+/// The zxid from which on the logs of `log_dir` have no known gap; `None` if they have none at all.
+pub fn gap_end(disk: &dyn Disk, log_dir: &Path) -> Result<Option<Zxid>, PersistenceError> {
+    Ok(sort_data_dir(disk, log_dir, GAP_PREFIX)?.pop().map(|mark| mark.zxid))
+}
+
+/// Call it once that snapshot is durable. The mark is durable with the next sync of the directory.
+pub(super) fn mark_gap(
+    disk: &dyn Disk,
+    log_dir: &Path,
+    snapshot: Zxid,
+) -> Result<(), PersistenceError> {
+    let path = log_dir.join(format!("{GAP_PREFIX}.{:x}", snapshot.0));
+    match sort_data_dir(disk, log_dir, GAP_PREFIX)?.pop() {
+        Some(mark) => disk.rename(&mark.path, &path).at("rename", &path),
+        None => disk.create(&path).map(drop).at("create", &path),
+    }
+}
+
+/// Call it before a leader takes the history back to `end`, which a start must not take for a loss.
+pub(super) fn limit_gap(
+    disk: &dyn Disk,
+    log_dir: &Path,
+    end: Zxid,
+) -> Result<(), PersistenceError> {
+    if gap_end(disk, log_dir)? <= Some(end) {
+        return Ok(());
+    }
+    mark_gap(disk, log_dir, end)?;
+    disk.sync_dir(log_dir).at("sync", log_dir)
 }

@@ -73,7 +73,7 @@ pub use log_scan::{LogScan, RawRecord, ScanError};
 pub use log_since_snapshot::LogSinceSnapshot;
 pub use log_survey::{LogSurvey, survey_log};
 pub use log_tail::{LogRecord, LogTail};
-pub use loss_marks::NO_LOG_FILE;
+pub use loss_marks::{NO_LOG_FILE, gap_end};
 pub use options::snap_log_options;
 pub use purge_txn_log::{RETAIN_COUNT_MIN, purge, purge_with};
 pub use replaced::REPLACING_DIR;

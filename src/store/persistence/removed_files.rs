@@ -12,7 +12,9 @@ use std::sync::Arc;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::find_logs;
 use super::file_txn_snap_log::FileTxnSnapLog;
-use super::loss_marks::{NO_LOG_FILE, mark_no_log, mark_unsaved, unmark_no_log};
+use super::loss_marks::{
+    NO_LOG_FILE, limit_gap, mark_gap, mark_no_log, mark_unsaved, unmark_no_log,
+};
 use super::replaced_sets::{free_name, prepare_replaced};
 use crate::proto::Zxid;
 
@@ -66,6 +68,7 @@ impl FileTxnSnapLog {
             disk.sync_dir(&log_dir).at("sync", &log_dir)
         };
         self.txn_log.write_again(saved, &discard)?;
+        mark_gap(disk.as_ref(), &log_dir, saved)?;
         if !self.txn_log.is_open() && self.txn_log.last_durable <= saved {
             mark_no_log(disk.as_ref(), &log_dir)?;
         }
@@ -86,6 +89,7 @@ impl FileTxnSnapLog {
         let disk = self.disk().as_ref();
         let log_dir = self.data_log_dir();
         let snapshot = self.last_snapshot_info().map_or(Zxid(0), |info| info.zxid);
+        limit_gap(disk, log_dir, self.last_zxid_seen().max(Zxid(0)))?;
         if self.txn_log.last_durable > snapshot {
             // Java may have written the log.
             unmark_no_log(disk, log_dir);

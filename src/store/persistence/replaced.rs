@@ -48,7 +48,7 @@ use super::file_names::{
 use super::file_snap::FileSnap;
 use super::file_txn_log::{FileTxnLog, TxnLogOptions};
 use super::file_txn_snap_log::FileTxnSnapLog;
-use super::loss_marks::mark_no_log;
+use super::loss_marks::{limit_gap, mark_gap, mark_no_log};
 use super::replaced_sets::{
     REPLACED_DIR, free_name, next_set_number, prepare_folder, prepare_replaced, rename_if_foreign,
 };
@@ -77,6 +77,7 @@ impl FileTxnSnapLog {
         let _lock = self.disk().lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         self.check_reaches(zxid)?;
         self.rename_foreign_folders()?;
+        limit_gap(self.disk().as_ref(), self.data_log_dir(), zxid)?;
         self.keep_log_after(zxid)?;
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
@@ -169,6 +170,9 @@ impl FileTxnSnapLog {
             unless_purged(disk, &empty, disk.remove(&empty)).at("remove", &empty)?;
         }
         mark_no_log(self.disk().as_ref(), self.data_log_dir())?;
+        if self.last_zxid_seen() < snapshot {
+            mark_gap(self.disk().as_ref(), self.data_log_dir(), snapshot)?;
+        }
         self.log_replaced(snapshot)
     }
 
@@ -283,6 +287,7 @@ impl FileTxnSnapLog {
         set_aside(disk, self.snap_dir(), old)?;
         let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
         mark_no_log(disk, self.data_log_dir())?;
+        limit_gap(disk, self.data_log_dir(), zxid)?;
         set_aside(disk, self.data_log_dir(), logs.into_iter().rev())?;
         remove_plan(disk, &folder)?;
         self.log_replaced(zxid)?;
@@ -527,7 +532,8 @@ mod tests {
         write_in_place(&mut store, 20).unwrap();
         store.append(&entry(21)).unwrap();
         store.commit().unwrap();
-        let all = ["log.1", "log.15", "log.6", "snapshot.0", "snapshot.14", "snapshot.3"];
+        let all =
+            ["gapBefore.14", "log.1", "log.15", "log.6", "snapshot.0", "snapshot.14", "snapshot.3"];
         assert_eq!(names(&disk, "/data/version-2"), all);
         assert_eq!(recover(&disk).unwrap(), (1..=21).collect::<Vec<_>>());
     }

@@ -109,3 +109,20 @@ fn an_ensemble_starts_from_snapshots_alone() {
     assert_children(&cluster, "/old", 5);
     assert_eq!(cluster.node(1).log().matches(WARNING).count(), 1);
 }
+
+#[test]
+fn a_voter_without_the_snapshot_that_its_leader_sent_does_not_win() {
+    let setup = ClusterSetup::new(&[Z; 3]).property("zookeeper.forceSnapshotSync=true");
+    let mut cluster = Cluster::prepare(&setup);
+    start_with_leader_3(&mut cluster);
+    create_children(&mut cluster.node(1).session(), "/old", 5);
+    cluster.node_mut(1).stop();
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.start_node(1);
+    cluster.ids().for_each(|id| cluster.node(id).pause());
+    cluster.ids().for_each(|id| cluster.node_mut(id).kill());
+    let line = "rm $(ls snapshot.* | tail -n 1); printf 9 | tee acceptedEpoch currentEpoch";
+    shell(&cluster.node(1).version_dir(), line);
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
+}
