@@ -136,6 +136,8 @@ pub struct FileSnap {
     last_snapshot_info: Mutex<Option<SnapshotInfo>>,
     /// The length of that snapshot before compression. Any thread may read it at any time.
     last_bytes: AtomicU64,
+    /// The path of that snapshot, with its length on the disk.
+    last_file: Mutex<Option<(PathBuf, u64)>>,
     /// Makes the names of temporary files unique.
     writes: AtomicU32,
 }
@@ -149,6 +151,7 @@ impl FileSnap {
             mode,
             last_snapshot_info: Mutex::new(Rank::Leaf, None),
             last_bytes: AtomicU64::new(0),
+            last_file: Mutex::new(Rank::Leaf, None),
             writes: AtomicU32::new(0),
         }
     }
@@ -167,9 +170,24 @@ impl FileSnap {
     pub(super) fn adopt(&self, zxid: Zxid, path: PathBuf) -> Result<(), PersistenceError> {
         let timestamp_s = self.disk.modified_s(&path).at("stat", &path)?;
         let stored = self.disk.open(&path).and_then(|file| file.size()).at("stat", &path)?;
+        self.note_length(&path);
         self.last_bytes.store(stored, Ordering::Relaxed);
         *self.last_snapshot_info.lock() = Some(SnapshotInfo { zxid, timestamp_s, path });
         Ok(())
+    }
+
+    fn note_length(&self, path: &Path) {
+        let file = self.disk.length(path).ok().map(|bytes| (path.to_owned(), bytes));
+        *self.last_file.lock() = file;
+    }
+
+    /// Whether somebody has removed or shortened the last snapshot, which has this path.
+    pub(super) fn is_removed_or_cut(&self, path: &Path) -> bool {
+        let bytes = match &*self.last_file.lock() {
+            Some((last, bytes)) if last == path => *bytes,
+            _ => 1,
+        };
+        self.disk.is_removed_or_cut(path, bytes)
     }
 
     /// The directory of the files.
@@ -241,6 +259,8 @@ impl FileSnap {
         let PartialSnapshot { zxid, stream, mut file } = partial;
         let bytes = write_trailer(stream, trailer).at("write", &file.path)?;
         let path = self.snap_dir.join(make_snapshot_name(zxid, self.mode));
+        // A new file of the same name may be shorter.
+        self.last_file.lock().take_if(|(last, _)| *last == path);
         self.disk.rename(&file.path, &path).at("rename", &path)?;
         file.is_renamed = true;
         self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
@@ -248,10 +268,11 @@ impl FileSnap {
         let info = SnapshotInfo { zxid, timestamp_s, path };
         // Of two overlapping writes, the older snapshot may end last. A start takes the newer one.
         let newer = self.last_snapshot_info().filter(|last| last.zxid > zxid);
-        if newer.is_some_and(|newer| !self.disk.is_removed_or_cut(&newer.path, 1)) {
+        if newer.is_some_and(|newer| !self.is_removed_or_cut(&newer.path)) {
             return Ok(info);
         }
         self.last_bytes.store(bytes, Ordering::Relaxed);
+        self.note_length(&info.path);
         let superseded = self.last_snapshot_info.lock().replace(info.clone());
         if let Some(older) = superseded.filter(|older| older.path != info.path) {
             // Free space in the cache for the next snapshot. The newest one stays cached, for a
@@ -297,6 +318,7 @@ impl FileSnap {
                 });
             match read {
                 Ok((trailer, bytes)) => {
+                    self.note_length(&path);
                     self.last_bytes.store(bytes, Ordering::Relaxed);
                     let timestamp_s = self.disk.modified_s(&path).at("stat", &path)?;
                     let info = SnapshotInfo { zxid, timestamp_s, path };

@@ -23,7 +23,7 @@ impl FileTxnSnapLog {
     pub fn check_files(&mut self) -> Result<(), PersistenceError> {
         let snapshot = self.last_snapshot_info();
         self.txn_log.check_files(snapshot.as_ref().map_or(Zxid::NONE, |info| info.zxid))?;
-        match snapshot.filter(|info| self.disk().is_removed_or_cut(&info.path, 1)) {
+        match snapshot.filter(|info| self.snap_log().is_removed_or_cut(&info.path)) {
             Some(info) => Err(PersistenceError::Removed(info.path)),
             None => Ok(()),
         }

@@ -89,6 +89,15 @@ fn idle_members_save_their_data_and_java_opens_them() {
 }
 
 #[test]
+fn a_shortened_snapshot_is_written_again() {
+    let mut cluster = start_with_znodes(&ClusterSetup::new(&[Z]));
+    on_all(&cluster, "truncate -s 100 version-2/snapshot.*");
+    create(&mut cluster.node(1).session(), "/kept/next", b"");
+    kill_all_and_start(&mut cluster, Z);
+    assert_children(&cluster, "/kept", 201);
+}
+
+#[test]
 fn a_stop_saves_the_data() {
     for voters in [&[Z][..], &[Z; 3]] {
         let mut cluster = start_with_znodes(&ClusterSetup::new(voters).log_elsewhere());
