@@ -129,7 +129,7 @@ fn run(
     log::debug!("Starting quorum peer");
     let _pause_watch = super::failover::client_hold::watch_pauses(peer).transpose()?;
     let side_files = SideFiles::read(peer, database.snap_log.snap_dir());
-    database.snap_log.write_side_files = Some(Box::new(move || side_files.write_missing()));
+    database.snap_log.write_side_files = Some(Box::new(move || side_files.write_again()));
     let shutdown = database.db.shutdown().clone();
     let _hook = peer.shutdown().on_stop(move || shutdown.stop());
     let mut has_log = peer.is_sync_enabled();

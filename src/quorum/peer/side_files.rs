@@ -29,10 +29,10 @@ impl SideFiles {
         SideFiles { peer: Arc::clone(peer), constant }
     }
 
-    pub(super) fn write_missing(&self) -> io::Result<()> {
+    pub(super) fn write_again(&self) -> io::Result<()> {
         for (path, content) in self.constant.iter().filter(|(path, _)| !path.exists()) {
             write_atomically(path, |out| out.write_all(content))?;
         }
-        self.peer.epochs().write_missing()
+        self.peer.epochs().write_again()
     }
 }

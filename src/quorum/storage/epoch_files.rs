@@ -119,20 +119,16 @@ impl EpochFiles {
         self.has_lost_logs.swap(false, Ordering::AcqRel)
     }
 
-    /// Writes the files again that were removed. The owner of the log calls it, while no epoch changes.
-    pub fn write_missing(&self) -> io::Result<()> {
-        let is_missing = |name| !self.snap_dir.join(name).exists();
-        if is_missing(ACCEPTED_EPOCH_FILE) {
-            write(&self.snap_dir, ACCEPTED_EPOCH_FILE, self.accepted_epoch().0)?;
-        }
-        if is_missing(CURRENT_EPOCH_FILE) {
-            write(&self.snap_dir, CURRENT_EPOCH_FILE, self.current_epoch().0)?;
-        }
-        if self.is_tree_copied() && is_missing(COPIED_TREE_FILE) {
+    /// Writes the files again, which may be gone or older copies. The owner of the log calls it, while no
+    /// epoch changes.
+    pub fn write_again(&self) -> io::Result<()> {
+        write(&self.snap_dir, ACCEPTED_EPOCH_FILE, self.accepted_epoch().0)?;
+        write(&self.snap_dir, CURRENT_EPOCH_FILE, self.current_epoch().0)?;
+        if self.is_tree_copied() && !self.snap_dir.join(COPIED_TREE_FILE).exists() {
             fs::File::create(self.snap_dir.join(COPIED_TREE_FILE))?;
             sync_dir(&self.snap_dir)?;
         }
-        self.activated_config.write_if_missing()
+        self.activated_config.write_again()
     }
 
     /// The newest configuration that is known to be committed.

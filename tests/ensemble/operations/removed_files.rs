@@ -78,6 +78,7 @@ fn idle_members_save_their_data_and_java_opens_them() {
         let epochs = || shell(&node.version_dir(), "cat acceptedEpoch currentEpoch");
         let before = epochs();
         assert_eq!(node.metric("removed_files_count").as_deref(), Some("0"));
+        shell(&node.version_dir(), "printf 0 | tee acceptedEpoch currentEpoch");
         shell(&node.data_dir(), mistake);
         node.await_log(SAVED);
         assert_ne!(node.metric("removed_files_count").as_deref(), Some("0"));

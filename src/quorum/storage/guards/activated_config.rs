@@ -79,10 +79,10 @@ impl ActivatedConfig {
         Ok(())
     }
 
-    /// Writes the file again if it was removed.
-    pub fn write_if_missing(&self) -> io::Result<()> {
+    /// Writes the file again, which may be gone or an older copy.
+    pub fn write_again(&self) -> io::Result<()> {
         let members = self.members.lock();
-        if self.version() == Zxid(0) || self.snap_dir.join(FILE).exists() {
+        if self.version() == Zxid(0) {
             return Ok(());
         }
         number_file::write(&self.snap_dir, FILE, self.version().0, &members)
