@@ -41,7 +41,8 @@ impl Unlogged {
             .filter(|snapshot| snapshot.is_readable && trial.snapshot >= Some(snapshot.file.zxid));
         let zxids = snapshots.map(|snapshot| snapshot.file.zxid).filter(is_unlogged);
         let mut unlogged: Vec<Zxid> = zxids.collect();
-        let snapshot = unlogged.pop()?;
+        // A running server may also have begun a log since.
+        let snapshot = unlogged.pop().filter(|snapshot| trial.reached <= *snapshot)?;
         if place.log_dir().join(NO_LOG_FILE).exists() {
             let marked = Unlogged { snapshot, may_be_sent: true, is_sent: true };
             return (place.role != Role::Standalone).then_some(marked);
