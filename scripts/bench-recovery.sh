@@ -58,6 +58,16 @@ write() { # COUNT BYTES
         --count "$1" --size "$2"
 }
 
+# A start would take a process that has yet to end for a running server.
+kill_members() { # ID...
+    local id pid pids=()
+    for id in "$@"; do pids+=("$(pid_of "$id")"); done
+    quietly zk_cluster kill "$@"
+    for pid in "${pids[@]}"; do
+        while grep -qs '^State:.[^Z]' "/proc/$pid"/task/*/status; do sleep 0.05; done
+    done
+}
+
 peak_mib() { awk '/^VmHWM:/ { print $2 / 1024 }' "/proc/$(pid_of "$1")/status"; }
 
 count_after_removal() { # MEASURE WRITES
@@ -68,7 +78,7 @@ count_after_removal() { # MEASURE WRITES
     # A server may exit here, and a supervisor would start it again.
     timeout 15 "$bin" cli -server "$servers" create /next >/dev/null 2>&1 || quietly zk_cluster start
     (($2 == 0)) || write "$2" 100
-    quietly zk_cluster kill 1,2,3
+    kill_members 1 2 3
     quietly zk_cluster start
     left=$(cli ls / | awk '{ count += gsub(/kept-/, "") } END { print count + 0 }')
     record removed-logs "$1" znodes more "$kind" "$left"
@@ -94,7 +104,7 @@ measure_hung_disk() {
         write 20 100
         sleep 1
     done
-    quietly zk_cluster kill "$emptied"
+    kill_members "$emptied"
     rm -r "$cluster/$emptied/data/version-2"
     while [[ $(ask "$leader" srvr) == *'Mode: leader'* ]]; do sleep 0.1; done
     started=$(date +%s.%N)
@@ -111,7 +121,7 @@ measure_large_writes() {
     write "$large_writes" 1000000
     record large-writes peak MiB less "$kind" "$(for id in 1 2 3; do peak_mib "$id"; done | sort -n | tail -n 1)"
     follower=$(with_role follower)
-    quietly zk_cluster kill "$follower"
+    kill_members "$follower"
     quietly zk_cluster start --wait 60
     record large-writes 'peak in a restart' MiB less "$kind" "$(peak_mib "$follower")"
 }

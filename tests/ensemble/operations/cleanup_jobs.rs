@@ -93,7 +93,7 @@ fn the_right_to_write_to_the_directory_is_enough() {
     cluster.await_serving(&[1, 2]);
     cluster.stop_all();
     for id in cluster.ids() {
-        let line = "mkdir -p replacing replaced && touch replaced/log.1 && chmod a-w repl* log.*";
+        let line = "mkdir -p replacing replaced && touch replaced/log.1 && chmod a-w *";
         shell(&cluster.node(id).version_dir(), line);
         if rustix::process::geteuid().is_root() {
             cluster.node_mut(id).wrapper =
