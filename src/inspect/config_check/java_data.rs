@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::advice::Advice;
+use super::advice::{Advice, service_file};
 use super::finding::{Finding, error, not_checked, warning};
 use super::java_process::JavaProcess;
 use crate::common::config::ServerConfig;
@@ -24,6 +24,8 @@ pub(super) fn check(java: &JavaProcess, ours: &ServerConfig, advice: Advice<'_>)
                 text += &format!(", because it runs in {}", java.directory.display());
             }
             error(text + ". zabkeeper would use another directory")
+        } else if ours.is_relative() && service_file().is_some() {
+            error(format!("{name} is relative, and the service does not start in this folder"))
         } else if ours.is_relative() {
             warning(format!(
                 "{name} is relative, so a start in another folder would not find the data"

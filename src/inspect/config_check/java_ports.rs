@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 
 use super::advice::{Advice, service_file};
-use super::finding::{Finding, Fix, error, not_checked, note};
+use super::finding::{Finding, Fix, error, not_checked, note, warning};
 use super::java_process::JavaProcess;
 use super::observation::TRANSFERS;
 use super::ports::Listener;
@@ -110,6 +110,10 @@ impl Ports<'_> {
                  and zabkeeper's would"
             );
             findings.push(error(text).fixed_by(self.advice.key(&key, "false")).named(key));
+        } else if !is_ours && observed == Some(true) {
+            let text =
+                format!("Java's admin port offers the command {command}, which would be lost");
+            findings.push(warning(text).named(format!("admin.{command}.enabled")));
         }
         findings
     }

@@ -11,6 +11,7 @@ mod contradictions;
 mod env_files;
 mod files;
 mod finding;
+mod java_acls;
 mod java_data;
 mod java_encoding;
 mod java_ports;

@@ -14,7 +14,7 @@ use super::java_words::{self, WHITELIST};
 use super::log_files::{self, LOG_FILES};
 use super::ports::Listener;
 use super::release_defaults::{self, LostDefault};
-use super::{java_encoding, start_files};
+use super::{java_acls, java_encoding, start_files};
 use crate::admin::Agent;
 use crate::command_line::CommandLine;
 use crate::common::config::effective::{Effect, EffectiveOption, Source};
@@ -72,6 +72,7 @@ impl Replacement<'_> {
         findings
             .extend(SHARED.into_iter().filter_map(|(name, default)| self.shared(name, default)));
         findings.extend(self.settings());
+        findings.extend(java_acls::check(java, &server.system_properties, self.advice()));
         findings.extend(self.defaults());
         findings.extend(java.flags.agents.iter().flat_map(|flag| self.agent(flag)));
         findings.extend(self.log_settings());

@@ -275,3 +275,20 @@ fn check_config_knows_the_defaults_of_the_running_release() {
         assert!(findings.contains("compared with") && findings.contains("errors: 0"), "{findings}");
     }
 }
+
+#[test]
+fn a_bypass_of_acls_that_java_lacks_is_an_error() {
+    for (flag, text) in [
+        ("-Dzookeeper.skipACL=yes", "Java's server checks ACLs"),
+        ("-Dzookeeper.superUser=admin", "a super user that Java's server lacks"),
+    ] {
+        for javas in [&[flag][..], &[]] {
+            let home = Home::new();
+            home.configure("dataDir=./data");
+            home.write("java.env", format!("SERVER_JVMFLAGS={flag}\n"));
+            let _java = stand_in(&home, javas);
+            let findings = script_findings(&home);
+            assert_eq!(findings.contains(text), javas.is_empty(), "{findings}");
+        }
+    }
+}
