@@ -8,15 +8,13 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use tempfile::TempDir;
-use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
-use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::support::both::check_lines;
 use crate::support::server::{Target, four_letter_word, java_command, java_home};
 use crate::support::wire::{Wire, new_session};
-use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
+use crate::support::{TIMEOUT, wait_until};
 
 /// How long a start may take, also one that fails: a JVM on a busy machine is slow.
 const START_MAX: Duration = Duration::from_secs(60);

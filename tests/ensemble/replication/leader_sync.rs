@@ -63,7 +63,7 @@ fn compare(mut cluster: Cluster) {
     let expected = cluster.node(OURS).restored();
     for id in ids {
         let restored = cluster.node(id).restored();
-        let what = |r: &crate::harness::cluster::Restored| (r.zxid, r.digest, r.nodes, r.sessions);
+        let what = |r: &crate::harness::restored::Restored| (r.zxid, r.digest, r.nodes, r.sessions);
         assert_eq!(what(&restored), what(&expected), "{id}: {}", cluster.report());
     }
 }

@@ -67,7 +67,7 @@ fn check_same_trees(cluster: &mut Cluster, ids: &[usize]) {
 fn check_same_disks(cluster: &Cluster, ids: &[usize]) {
     let restored: Vec<_> = ids.iter().map(|id| cluster.node(*id).restored()).collect();
     for (id, one) in ids.iter().zip(&restored) {
-        let of = |one: &crate::harness::cluster::Restored| (one.zxid, one.digest, one.sessions);
+        let of = |one: &crate::harness::restored::Restored| (one.zxid, one.digest, one.sessions);
         assert_eq!(of(one), of(&restored[0]), "server {id}: {}", cluster.report());
     }
 }

@@ -9,7 +9,6 @@ pub mod javas_limits;
 mod javas_steps;
 pub mod large_values;
 pub mod leader_sync;
-mod leader_sync;
 pub mod learner_sync;
 pub mod linearizability;
 mod long_logs;
