@@ -188,11 +188,17 @@ impl QuorumDatabase {
     /// Applies the transactions that are in the log but not in the tree (Java:
     /// `fastForwardDataBase`). Call it while no role uses the database. Closes the log.
     pub fn fast_forward(&mut self) -> Result<Zxid, PersistenceError> {
+        // A disk that damages the new log too must not be filled with further copies.
+        let mut was_damaged = false;
         loop {
             self.save_if_removed()?;
             self.snap_log.close()?;
             match self.apply_logged() {
                 Err(_) if self.snap_log.check_files().is_err() => {} // Removed during the replay.
+                Err(error) if !was_damaged && self.snap_log.note_damage(&error) => {
+                    log::error!("{error}. This log counts as removed, and moves into replaced/");
+                    was_damaged = true;
+                }
                 result => return result,
             }
         }

@@ -97,6 +97,8 @@ struct OpenLog {
 
 /// A log that gets no more records.
 struct ClosedLog {
+    /// A replay could not read the file, so it counts as removed.
+    is_damaged: bool,
     path: PathBuf,
     bytes: u64,
     last_zxid: Zxid,
@@ -266,6 +268,7 @@ impl FileTxnLog {
         self.check_current();
         if let Some(log) = self.current.take() {
             self.closed.push(ClosedLog {
+                is_damaged: false,
                 path: log.path.clone(),
                 bytes: log.file.position(),
                 last_zxid: self.last_zxid_seen,

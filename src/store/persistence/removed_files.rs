@@ -29,6 +29,16 @@ impl FileTxnSnapLog {
         }
     }
 
+    /// Lets a log that a replay has found damaged count as removed. Returns whether `error` names one.
+    pub fn note_damage(&mut self, error: &PersistenceError) -> bool {
+        match error {
+            PersistenceError::DamagedLog { path, .. }
+            | PersistenceError::OlderThanRest { path, .. }
+            | PersistenceError::LogHeader { path, .. } => self.txn_log.note_damage(path),
+            _ => false,
+        }
+    }
+
     /// Frees the records of the transactions that the tree has.
     pub fn forget_applied(&mut self, applied: Zxid) {
         self.txn_log.forget_applied(applied);

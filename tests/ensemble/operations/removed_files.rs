@@ -99,6 +99,24 @@ fn a_shortened_snapshot_is_written_again() {
 }
 
 #[test]
+fn members_that_find_their_log_damaged_at_an_election_save_their_data() {
+    let mut cluster = start_with_znodes(&ClusterSetup::new(&[Z; 3]));
+    let leader = cluster.await_leader(&[1, 2, 3]);
+    let followers = Vec::from_iter(cluster.ids().filter(|id| *id != leader));
+    let damage = "printf damage | dd of=$(ls log.* | tail -n 1) bs=1 seek=2000 conv=notrunc";
+    for id in &followers {
+        shell(&cluster.node(*id).version_dir(), damage);
+    }
+    cluster.node_mut(leader).kill();
+    for id in &followers {
+        cluster.node(*id).await_log(SAVED);
+    }
+    cluster.start_all();
+    kill_all_and_start(&mut cluster, Z);
+    assert_children(&cluster, "/kept", 200);
+}
+
+#[test]
 fn a_stop_saves_the_data() {
     for voters in [&[Z][..], &[Z; 3]] {
         let mut cluster = start_with_znodes(&ClusterSetup::new(voters).log_elsewhere());

@@ -37,7 +37,7 @@ impl FileTxnLog {
         for log in find_logs(self.disk.as_ref(), &self.log_dir)?.into_iter().rev() {
             // A purge may have removed an old log since the listing.
             if let Ok(bytes) = self.disk.length(&log.path) {
-                self.closed.push(ClosedLog { path: log.path, bytes, last_zxid });
+                self.closed.push(ClosedLog { is_damaged: false, path: log.path, bytes, last_zxid });
             }
             let before = before_epochs.get(&log.zxid).copied().unwrap_or(Zxid(log.zxid.0 - 1));
             last_zxid = last_zxid.min(before);
@@ -95,6 +95,13 @@ impl FileTxnLog {
         self.append_again(durable)
     }
 
+    /// Lets the closed log at `path` count as removed. Returns whether this process has written it.
+    pub(crate) fn note_damage(&mut self, path: &Path) -> bool {
+        let Some(log) = self.closed.iter_mut().find(|log| log.path == path) else { return false };
+        log.is_damaged = true;
+        true
+    }
+
     pub(crate) fn is_open(&self) -> bool {
         self.current.is_some()
     }
@@ -135,6 +142,9 @@ impl FileTxnLog {
     }
 
     fn is_gone(&self, log: &ClosedLog) -> bool {
+        if log.is_damaged {
+            return true;
+        }
         self.disk.is_removed_or_cut(&log.path, log.bytes)
     }
 }
