@@ -17,6 +17,7 @@ mod harness {
     pub mod netns;
     pub mod proxy;
     pub mod release;
+    pub mod restored;
 }
 
 mod c_client;
