@@ -17,6 +17,9 @@ use zabkeeper::common::net::reserved_port::Port;
 
 /// One token stands for waiting until the server answers.
 const AWAIT: &str = "await";
+/// Differences: ours also makes `initialize` where the server looks for it, and marks a directory
+/// that has had no log yet.
+const OUR_FILES: [&str; 2] = ["txnlogs/initialize", "txnlogs/version-2/awaitsFirstTxn"];
 
 /// A directory with configurations, for the scripts of one side.
 struct Home {
@@ -97,8 +100,7 @@ impl Home {
                 if name.ends_with("myid") {
                     files
                         .push(format!("{name}: {}", fs::read_to_string(&path).unwrap().trim_end()));
-                } else if name != "txnlogs/initialize" {
-                    // Difference: ours makes that file where the server looks for it, too.
+                } else if !OUR_FILES.contains(&name.as_str()) {
                     files.push(name);
                 }
                 if path.is_dir() {
