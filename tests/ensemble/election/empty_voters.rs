@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
-use crate::harness::scenarios::{create, read, start_with_leader_3};
+use crate::harness::scenarios::{create, read, shell, start_with_leader_3};
 use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
@@ -253,10 +253,12 @@ fn after_a_restart_the_others_go_on_and_the_cut_transactions_are_kept() {
         create(&mut cluster.node(1).session(), "/later", b"");
         cluster.start_node(3);
         assert!(read(&mut cluster.node(3).session(), NODE).is_none());
-        let kept = fs::read_dir(cluster.node(3).version_dir().join("replaced")).unwrap();
-        let dumps = kept.map(|file| {
+        // A SNAP leaves them in their log, and a TRUNC moves them into `replaced`.
+        let dir = cluster.node(3).version_dir();
+        let kept = shell(&dir, "find . -name 'log.*'");
+        let dumps = kept.lines().map(|file| {
             let mut toolkit = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
-            toolkit.arg("txn-log-toolkit").arg(file.unwrap().path()).output().unwrap().stdout
+            toolkit.arg("txn-log-toolkit").arg(dir.join(file)).output().unwrap().stdout
         });
         let dumps = String::from_utf8_lossy(&dumps.collect::<Vec<_>>().concat()).into_owned();
         assert!(dumps.contains(NODE), "{dumps}");
