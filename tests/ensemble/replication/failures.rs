@@ -258,7 +258,7 @@ fn all_servers_are_killed_at_once_again_and_again() {
 }
 
 #[test]
-fn server_whose_files_are_lost_ends_and_the_others_go_on() {
+fn server_whose_files_are_lost_saves_them_and_helps_to_elect() {
     check(ClusterSetup::new(&[Z, Z, Z]), |cluster, load| {
         let leader = cluster.await_leader(&[1, 2, 3]);
         let lost = if leader == 1 { 2 } else { 1 };
@@ -269,15 +269,10 @@ fn server_whose_files_are_lost_ends_and_the_others_go_on() {
         std::fs::rename(&from, &to).unwrap();
         // A new epoch has to be written down.
         cluster.node_mut(leader).kill();
-        let status = cluster.node_mut(lost).await_end().expect("an end");
-        assert_eq!(status.code(), Some(1), "{}", cluster.report());
-        cluster.start_node(leader);
+        cluster.node(lost).await_log("The data are saved again");
         load.await_progress(cluster, WRITES);
-        if from.exists() {
-            std::fs::remove_dir_all(&from).unwrap();
-        }
-        std::fs::rename(&to, &from).unwrap();
-        cluster.start_node(lost);
+        cluster.start_node(leader);
+        cluster.restart(lost);
     });
 }
 
