@@ -95,8 +95,11 @@ impl Disks {
     pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         let (old, new) = self.read(sid, disk, history)?;
         let Durable { end, current_epoch: epoch, .. } = new;
+        // Each start without logs falls back to the snapshot's epoch, also after an interrupted
+        // synchronisation. A complete one leaves a log or a mark before its acknowledgement.
+        let falls_back = old.has_lost_logs && epoch == new.newest_snapshot.epoch();
         require!(
-            new.accepted_epoch >= old.accepted_epoch && epoch >= old.current_epoch,
+            new.accepted_epoch >= old.accepted_epoch && (epoch >= old.current_epoch || falls_back),
             "epochs-never-fall",
             "{old:?} becomes {new:?}"
         );
