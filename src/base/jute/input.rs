@@ -1,6 +1,8 @@
 //! `BinaryInputArchive` over a byte slice. Checks bounds, and never allocates more than the
 //! existing bytes need.
 
+use byteorder::{BigEndian, ByteOrder};
+
 use super::JuteError;
 
 /// Java's default of `jute.maxbuffer`: 0xfffff.
@@ -105,13 +107,13 @@ impl<'a> Input<'a> {
     /// A 32-bit integer.
     #[inline]
     pub fn read_i32(&mut self) -> Result<i32, JuteError> {
-        Ok(i32::from_be_bytes(self.array()?))
+        Ok(BigEndian::read_i32(self.take(4)?))
     }
 
     /// A 64-bit integer.
     #[inline]
     pub fn read_i64(&mut self) -> Result<i64, JuteError> {
-        Ok(i64::from_be_bytes(self.array()?))
+        Ok(BigEndian::read_i64(self.take(8)?))
     }
 
     /// The bytes of a buffer or string; `None` for length -1.

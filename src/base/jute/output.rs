@@ -1,5 +1,7 @@
 //! `BinaryOutputArchive`: big-endian appends to a `Vec<u8>`.
 
+use byteorder::{BigEndian, ByteOrder};
+
 /// Encoding primitives on the growing buffer itself, so that many records share one buffer.
 pub trait OutputExt {
     /// One byte.
@@ -27,12 +29,18 @@ impl OutputExt for Vec<u8> {
         self.push(value as u8);
     }
 
+    #[inline]
     fn put_i32(&mut self, value: i32) {
-        self.extend_from_slice(&value.to_be_bytes());
+        let mut bytes = [0; 4];
+        BigEndian::write_i32(&mut bytes, value);
+        self.extend_from_slice(&bytes);
     }
 
+    #[inline]
     fn put_i64(&mut self, value: i64) {
-        self.extend_from_slice(&value.to_be_bytes());
+        let mut bytes = [0; 8];
+        BigEndian::write_i64(&mut bytes, value);
+        self.extend_from_slice(&bytes);
     }
 
     fn put_bytes(&mut self, value: Option<&[u8]>) {
