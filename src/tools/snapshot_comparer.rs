@@ -13,6 +13,7 @@ use super::scanner::Scanner;
 use super::snapshot_file::{SnapshotFile, Step, walk};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
+use crate::common::text::order::compare_strings;
 use crate::tree::DataTree;
 
 pub(super) const HELP: &str = "\
@@ -378,46 +379,6 @@ impl Filter {
             out.println(format_args!(
                 "Filtered node {label} of left size {left_size}, right size {right_size}"
             ));
-        }
-    }
-}
-
-/// `String.compareTo`: compares UTF-16 units. Their order is that of the UTF-8 bytes, except that
-/// characters beyond the BMP (first byte from 0xf0 on) come before those from U+E000 on (0xee,
-/// 0xef).
-fn compare_strings(a: &str, b: &str) -> Ordering {
-    let differing = a.bytes().zip(b.bytes()).find(|(a, b)| a != b);
-    match differing {
-        None => a.len().cmp(&b.len()),
-        Some((0xf0.., 0xee | 0xef)) => Ordering::Less,
-        Some((0xee | 0xef, 0xf0..)) => Ordering::Greater,
-        Some((a, b)) => a.cmp(&b),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn strings_order_as_in_java() {
-        let texts = [
-            "",
-            "/",
-            "/a",
-            "/a/b",
-            "/ab",
-            "/b",
-            "/\u{d7ff}",
-            "/\u{1f600}",
-            "/\u{e000}",
-            "/\u{ffff}",
-        ];
-        for a in texts {
-            for b in texts {
-                let want = a.encode_utf16().cmp(b.encode_utf16());
-                assert_eq!(compare_strings(a, b), want, "{a:?} {b:?}");
-            }
         }
     }
 }

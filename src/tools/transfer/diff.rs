@@ -8,12 +8,13 @@ use clap::Parser;
 use serde_json::json;
 
 use super::export_file::{self, ExportReader, WithProgress};
-use super::node::{Node, compare_paths, is_same_acl, moved};
+use super::node::{Node, is_same_acl, moved};
 use super::pipeline::Pipeline;
 use super::report::Report;
 use super::walk::Walk;
 use crate::ToolError;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::text::order::compare_paths;
 use crate::connection::{ConnectionArgs, Connector, Servers};
 use crate::output::Output;
 

@@ -17,11 +17,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
-use super::node::{Kind, Node, below, compare_paths, is_masked};
+use super::node::{Kind, Node, below, is_masked};
 use crate::ToolError;
 use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::validate_path;
 use crate::common::progress::Progress;
+use crate::common::text::order::compare_paths;
 use crate::common::text::text_lines::TextLines;
 use crate::proto::{Acl, perms};
 

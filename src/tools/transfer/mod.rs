@@ -12,7 +12,7 @@
 //! | [`pipeline`] | a session with many requests in flight |
 //! | [`node`] | a node, and the order of paths |
 //!
-//! All of them pass nodes on in the order of [`node::compare_paths`], so none holds a whole tree.
+//! All of them pass nodes on in the order of `compare_paths`, so none holds a whole tree.
 
 pub(crate) mod counters;
 pub(crate) mod diff;

@@ -1,6 +1,5 @@
 //! What a client can copy of a node, and the order of paths.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use crate::common::path_utils::{PathError, validate_path};
@@ -32,12 +31,6 @@ pub(crate) enum Kind {
     Persistent,
     Container,
     Ttl { ttl_ms: i64 },
-}
-
-/// A node comes right before its descendants, and siblings by the bytes of their names. The order of
-/// whole paths would put `/a-b` between `/a` and `/a/b`.
-pub(super) fn compare_paths(a: &str, b: &str) -> Ordering {
-    a.split('/').cmp(b.split('/'))
 }
 
 /// The rest of `path` after `top`: empty, or with a leading slash. `None` outside that subtree.

@@ -2,6 +2,7 @@
 
 pub mod java_number;
 pub mod krb5_conf;
+pub mod order;
 pub mod properties;
 pub mod shell;
 pub mod table;

@@ -77,6 +77,9 @@ impl<R: BufRead> TextLines<R> {
                 }
                 _ => line.extend([first].into_iter().chain(second)),
             }
+            if !matches!(encoding, Encoding::Utf16 { .. }) && self.head.is_empty() {
+                read_up_to_line_end(&mut self.input, &mut line, self.line_bytes_max)?;
+            }
         }
         self.is_over = true;
         Ok(Some(line).filter(|line| !line.is_empty()))
@@ -98,6 +101,24 @@ impl<R: BufRead> TextLines<R> {
     }
 }
 
+/// Moves the buffered bytes before the next line end into `line`, as far as they fit. This loop is not
+/// generic, so that it is optimised for every caller.
+fn read_up_to_line_end(
+    input: &mut dyn BufRead,
+    line: &mut Vec<u8>,
+    bytes_max: usize,
+) -> io::Result<()> {
+    let buffered = match input.fill_buf() {
+        Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(()),
+        buffered => buffered?,
+    };
+    let fitting = buffered.iter().take(bytes_max - line.len());
+    let count = fitting.take_while(|byte| !matches!(byte, b'\n' | b'\r')).count();
+    line.extend_from_slice(buffered.split_at(count).0);
+    input.consume(count);
+    Ok(())
+}
+
 impl<R: BufRead> Iterator for TextLines<R> {
     type Item = Result<String, Cause>;
 
@@ -116,9 +137,13 @@ mod tests {
     use super::*;
 
     fn lines(bytes: &[u8]) -> Vec<String> {
-        // One byte at a time, as a slow pipe delivers them.
-        let lines = TextLines::new(io::BufReader::with_capacity(1, bytes), 12);
-        lines.map(|line| line.unwrap_or_else(|cause| cause.to_string())).collect()
+        let read = |capacity| -> Vec<String> {
+            let lines = TextLines::new(io::BufReader::with_capacity(capacity, bytes), 12);
+            lines.map(|line| line.unwrap_or_else(|cause| cause.to_string())).collect()
+        };
+        // A slow pipe delivers one byte at a time.
+        assert_eq!(read(1), read(100));
+        read(1)
     }
 
     #[test]
