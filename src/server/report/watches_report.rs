@@ -15,20 +15,23 @@ pub fn watching_sessions(db: &ZkDatabase, cnxns: &CnxnTable) -> Vec<SessionId> {
     watchers.into_iter().map(|watcher| session_of(cnxns, watcher)).collect()
 }
 
-/// Calls `each` with every path that has data watches, and the watching sessions.
+/// Calls `each` with every path that has data watches, and the watching sessions. No lock is held
+/// meanwhile, because `each` may have to move a large buffer.
 pub fn each_watched_path(
     db: &ZkDatabase,
     cnxns: &CnxnTable,
     each: &mut dyn FnMut(&str, &[SessionId]),
 ) {
-    let mut sessions = Vec::new();
+    let mut piece: Vec<(String, Vec<SessionId>)> = Vec::new();
     let mut next = Some(0);
     while let Some(first) = next {
         next = db.tree().watched_paths(first, &mut |path, watchers| {
-            sessions.clear();
-            sessions.extend(watchers.iter().map(|watcher| session_of(cnxns, *watcher)));
-            each(path, &sessions);
+            let sessions = watchers.iter().map(|watcher| session_of(cnxns, *watcher));
+            piece.push((path.to_owned(), sessions.collect()));
         });
+        for (path, sessions) in piece.drain(..) {
+            each(&path, &sessions);
+        }
     }
 }
 

@@ -73,6 +73,10 @@ impl Ephemerals {
         self.sessions.get(&session).into_iter().flatten().copied()
     }
 
+    pub(super) fn is_owned_by(&self, session: SessionId, id: NodeId) -> bool {
+        self.sessions.get(&session).is_some_and(|nodes| nodes.contains(&id))
+    }
+
     pub(super) fn sessions(&self) -> impl Iterator<Item = SessionId> {
         self.sessions.keys().copied()
     }

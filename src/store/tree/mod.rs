@@ -15,6 +15,7 @@ mod data_node;
 mod data_tree;
 mod digest;
 mod digest_check;
+mod ephemeral_listing;
 mod ephemerals;
 mod error;
 #[cfg(test)]
@@ -43,6 +44,7 @@ pub use apply::ProcessTxnResult;
 pub use child_list::{ChildList, Listed};
 pub use data_tree::{DataTree, TreeOptions};
 pub use digest::{AdHash, Counters, DIGEST_VERSION, DigestCalculator, ZxidDigest};
+pub use ephemeral_listing::EphemeralListing;
 pub use error::TreeError;
 pub use node_ref::NodeRef;
 pub use quota_usage::QuotaUsage;

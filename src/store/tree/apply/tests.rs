@@ -462,3 +462,19 @@ fn the_sink_hears_what_metrics_count() {
     assert_eq!(counts.0, [(deleted, 1), (deleted, 1)]);
     assert_eq!(counts.1, [("/a".to_owned(), 0)]);
 }
+
+#[test]
+fn a_listing_of_ephemerals_leaves_out_nodes_that_were_replaced_meanwhile() {
+    let mut tree = tree();
+    let paths: Vec<String> = (0..2500).map(|number| format!("/{number:04}")).collect();
+    for path in &paths {
+        apply(&mut tree, 1, &ephemeral(path));
+    }
+    let mut listing = tree.begin_listing_ephemerals(SessionId(7));
+    apply(&mut tree, 2, &delete("/0000"));
+    apply(&mut tree, 3, &create("/persistent"));
+    apply(&mut tree, 4, &delete("/0001"));
+    while tree.list_more_ephemerals(&mut listing) {}
+    listing.paths.sort();
+    assert_eq!(listing.paths, paths[2..]);
+}
