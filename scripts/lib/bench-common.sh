@@ -68,7 +68,7 @@ parse_options() {
     [[ $pairs =~ ^[1-9][0-9]*$ ]] || die "--pairs: not a number: $pairs"
     [[ $duration =~ ^[0-9]+(\.[0-9]+)?$ ]] || die "--duration: not a number: $duration"
     [[ $only =~ ^(|java|ours|limit)$ ]] || die "--only: java, ours or limit"
-    [[ $collector =~ ^(|G1|Parallel)$ ]] || die "--collector: G1 or Parallel"
+    [[ $collector =~ ^(|G1|Parallel|Z)$ ]] || die "--collector: G1, Parallel or Z"
     for row in $rows; do
         case $row in # Aliases.
         crowd8) row=set8-1000 ;;

@@ -87,6 +87,12 @@ fn growth_is_measured() {
 
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
+fn pauses_are_measured() {
+    has_figures("bench-pauses.sh --quick --collector Z --svg /dev/null", "three | Java with ZGC");
+}
+
+#[test]
+#[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn recovery_is_measured() {
     has_figures(
         "bench-recovery.sh --quick --only ours --rows removed-logs,large-writes",

@@ -93,6 +93,9 @@ pub enum Command {
     /// Write without a pause, kill a server, and print how long no write succeeded.
     #[command(after_help = after_help("outage --servers zk1:2181,zk2:2181,zk3:2181 --duration 60"))]
     Outage(OutageArgs),
+    /// Read and write at a fixed rate, also across failures, and print the longest wait of each second.
+    #[command(after_help = after_help("pauses --servers zk1:2181,zk2:2181,zk3:2181 --duration 300"))]
+    Pauses(PausesArgs),
     /// Run a command again and again while clients read, write and watch, and print what they noticed.
     #[command(after_help = after_help(
         "maintenance --servers zk1:2181,zk2:2181,zk3:2181 --command 'ssh zk$RUN ./restart' --runs 3"
@@ -373,7 +376,7 @@ pub struct FirstReadArgs {
     pub security: SecurityArgs,
 }
 
-/// Common options of `outage`, `maintenance` and `replaced-leader`.
+/// Common options of `outage`, `pauses`, `maintenance` and `replaced-leader`.
 #[derive(Debug, Clone, Args)]
 pub struct DisruptionArgs {
     /// Parent of all test nodes; created if missing.
@@ -412,6 +415,39 @@ pub struct OutageArgs {
     /// Seconds of load after it.
     #[arg(long, default_value_t = 10.0, value_parser = seconds)]
     pub duration: f64,
+    /// Data bytes of a node.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
+    pub size: u32,
+    /// Session timeout to request, in milliseconds.
+    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    pub session_timeout: i32,
+    /// Common options.
+    #[command(flatten)]
+    pub common: DisruptionArgs,
+}
+
+/// Options of `pauses`.
+#[derive(Debug, Clone, Args)]
+pub struct PausesArgs {
+    /// Servers, host:port, separated by commas; a session whose server fails moves to the next one.
+    /// The first one must serve at the start and at the end.
+    #[arg(long)]
+    pub servers: String,
+    /// Sessions, each with at most one request in flight.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub sessions: u32,
+    /// Requests per second over all sessions. Half of them are writes.
+    #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub rate: u32,
+    /// Nodes to spread the requests over.
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..=50_000))]
+    pub nodes: u64,
+    /// Seconds of load before measuring.
+    #[arg(long, default_value_t = 3.0, value_parser = seconds)]
+    pub warmup: f64,
+    /// Whole seconds to measure.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub duration: u64,
     /// Data bytes of a node.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub size: u32,

@@ -7,7 +7,9 @@
 pub mod args;
 mod argument_error;
 pub mod maintenance;
+mod moving_session;
 pub mod outage;
+mod pauses;
 pub mod replaced_leader;
 pub mod report;
 mod run;

@@ -17,14 +17,14 @@ use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use serde_json::json;
 
 use super::args::OutageArgs;
+use super::moving_session::MovingSession;
 use super::replaced_leader::Paused;
 use super::report::Report;
-use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
+use crate::client::ClientError;
 use crate::loadgen::control::Measured;
 use crate::loadgen::outcome::Outcome;
 use crate::loadgen::requests::node_path;
 use crate::loadgen::setup::{self, Setup};
-use crate::proto::Zxid;
 
 /// The time to wait for a connection or an answer before trying the next server.
 const ATTEMPT: Duration = Duration::from_secs(1);
@@ -52,13 +52,15 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
         let mut writers = Vec::new();
         for index in 0..args.sessions {
             let mut writer = Writer {
-                servers: &servers,
+                server_count: servers.len(),
                 recovery: &recovery,
                 writes_after_kill: 0,
-                next: index as usize,
-                session_timeout_ms: args.session_timeout,
-                session: None,
-                last_zxid: Zxid(0),
+                session: MovingSession::new(
+                    &servers,
+                    index as usize,
+                    args.session_timeout,
+                    ATTEMPT,
+                ),
                 path: node_path(setup.dir(), u64::from(index)),
                 data: vec![b'x'; args.size as usize],
                 outcome: Outcome::default(),
@@ -159,14 +161,10 @@ struct Recovery {
 
 /// One session.
 struct Writer<'a> {
-    servers: &'a [Endpoint],
+    server_count: usize,
     recovery: &'a Recovery,
     writes_after_kill: u64,
-    /// The index of the next server.
-    next: usize,
-    session_timeout_ms: i32,
-    session: Option<SessionCredentials>,
-    last_zxid: Zxid,
+    session: MovingSession<'a>,
     path: String,
     data: Vec<u8>,
     outcome: Outcome,
@@ -176,71 +174,39 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn run(&mut self, end: Instant) {
-        let mut failures = 0;
-        while self.is_running(end) {
-            match self.write_until(end) {
-                Ok(()) => return,
-                Err(ClientError::SessionExpired) => {
-                    self.outcome.lost(&ClientError::SessionExpired);
-                    self.session = None;
-                    self.last_zxid = Zxid(0);
-                }
-                // Try the next server, as clients do.
-                Err(_) => failures += 1,
-            }
-            if failures % self.servers.len() == 0 {
-                thread::sleep(RETRY);
-            }
-        }
-    }
-
-    fn is_running(&self, end: Instant) -> bool {
-        Instant::now() < end && self.recovery.ended.get().is_none()
-    }
-
-    /// Writes over one connection.
-    fn write_until(&mut self, end: Instant) -> Result<(), ClientError> {
-        let server = self.servers.get(self.next % self.servers.len());
-        let Some(server) = server else { return Ok(()) };
-        self.next += 1;
-        let mut zk = match &self.session {
-            None => ZooKeeper::connect(server, self.session_timeout_ms, ATTEMPT)?,
-            Some(session) => ZooKeeper::reattach(
-                server,
-                self.session_timeout_ms,
-                session,
-                self.last_zxid,
-                ATTEMPT,
-            )?,
-        };
-        self.session = Some(zk.credentials());
-        while self.is_running(end) {
-            let began = Instant::now();
-            let is_after_kill = self.recovery.has_begun.load(Ordering::Relaxed);
-            let result = zk.set(&self.path, Some(&self.data), -1);
-            let now = Instant::now();
-            self.last_zxid = self.last_zxid.max(zk.last_zxid());
-            match result {
-                Ok(_) => {
-                    self.outcome.completed += 1;
-                    let nanos = now.duration_since(began).as_nanos();
-                    self.outcome.latencies.record(u64::try_from(nanos).unwrap_or(u64::MAX));
-                    self.answers.push(now);
-                    self.writes_after_kill += u64::from(is_after_kill);
-                    if Some(self.writes_after_kill) == self.recovery.writes {
-                        self.recovery.ended.get_or_init(|| now);
+        let mut failures = 0_usize;
+        while Instant::now() < end && self.recovery.ended.get().is_none() {
+            match self.write() {
+                Ok(()) => {}
+                Err(ClientError::Code(code)) => self.outcome.error(code as i32),
+                Err(error @ ClientError::SessionExpired) => self.outcome.lost(&error),
+                Err(_) => {
+                    failures += 1;
+                    if failures.is_multiple_of(self.server_count) {
+                        thread::sleep(RETRY);
                     }
                 }
-                Err(ClientError::Code(code)) => self.outcome.error(code as i32),
-                Err(error) => {
-                    // The next connection continues the count of requests from here.
-                    self.session = Some(zk.credentials());
-                    return Err(error);
-                }
             }
         }
-        // The run is over, so a failure does not matter.
-        let _ = zk.close();
+        self.session.close();
+    }
+
+    fn write(&mut self) -> Result<(), ClientError> {
+        let is_after_kill = self.recovery.has_begun.load(Ordering::Relaxed);
+        let began = self.session.call(|zk| {
+            let began = Instant::now();
+            zk.set(&self.path, Some(&self.data), -1)?;
+            Ok(began)
+        })?;
+        let now = Instant::now();
+        self.outcome.completed += 1;
+        let nanos = now.duration_since(began).as_nanos();
+        self.outcome.latencies.record(u64::try_from(nanos).unwrap_or(u64::MAX));
+        self.answers.push(now);
+        self.writes_after_kill += u64::from(is_after_kill);
+        if Some(self.writes_after_kill) == self.recovery.writes {
+            self.recovery.ended.get_or_init(|| now);
+        }
         Ok(())
     }
 }

@@ -82,6 +82,7 @@ fn execute(command: &Command) -> anyhow::Result<bool> {
         Command::Fdatasync(args) => (single::fdatasync(args)?, &args.json),
         Command::FirstRead(args) => (single::first_read(args)?, &args.json),
         Command::Outage(args) => (outage::outage(args)?, &args.common.json),
+        Command::Pauses(args) => (super::pauses::pauses(args)?, &args.common.json),
         Command::Maintenance(args) => (maintenance(args)?, &args.common.json),
         Command::ReplacedLeader(args) => (replaced_leader(args)?, &args.common.json),
         Command::Steady(args) => return follow_input(&args.server_pid, args.limit),

@@ -1,6 +1,6 @@
 //! `zabkeeper bench` at an ensemble.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -72,4 +72,27 @@ fn an_interrupted_run_lets_the_paused_leader_continue() {
     kill_process(Pid::from_child(&bench), Signal::TERM).unwrap();
     assert_eq!(bench.wait().unwrap().code(), None);
     cluster.await_that("the leader continues", || (!is_paused()).then_some(()));
+}
+
+#[test]
+fn the_load_for_pauses_outlasts_a_leader_and_counts_each_request() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]).tick(2000));
+    start_with_leader_3(&mut cluster);
+    let servers = [1, 3].map(|id| cluster.node(id).addr().to_string());
+    let bench = Command::new(env!("CARGO_BIN_EXE_zabkeeper"))
+        .args(["bench", "pauses", "--servers", &servers.join(",")])
+        .args("--sessions 4 --rate 100 --nodes 1 --warmup 0 --duration 5 --json -".split(' '))
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    cluster.await_that("the load runs", || cluster.node(3).zxid().filter(|it| it.counter() > 30));
+    cluster.node_mut(3).kill();
+    let output = bench.wait_with_output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(report["latency_us"]["count"], 500, "{report}");
+    let timeline = report["timeline"].as_array().unwrap();
+    assert_eq!(timeline.len(), 5, "{report}");
+    // A client of the leader waits for 20 ms before it tries the next server.
+    assert!(timeline.iter().any(|it| it["longest_us"].as_u64() >= Some(20_000)), "{report}");
 }
