@@ -139,6 +139,7 @@ kinds=()
 [[ $only == ours ]] || kinds+=(java)
 [[ $only == java ]] || kinds+=(ours ${baseline:+baseline})
 if [[ -n $inner_section ]]; then
+    [[ $only == java || ! $inner_section =~ ^(server|ensemble)$ ]] || kinds+=(shared)
     measure_section "$inner_section"
     exit
 fi

@@ -1,5 +1,6 @@
 # Starts and stops the servers of the benchmarks, in a directory below $parent that is removed at the end.
-# To be sourced after bench-common.sh. A KIND is java, ours, or baseline for the binary in $baseline.
+# To be sourced after bench-common.sh. A KIND is java, ours, baseline for the binary in $baseline, or
+# shared for ours with few dedicated threads.
 #
 # With needs_admin set, our ensembles have admin servers. With needs_relay set, their members reach each
 # other through proxies.
@@ -36,6 +37,8 @@ cleanup() {
 }
 
 # ---------------------------------------------------------------- the programs
+
+shared_setting=dedicatedConnectionThreads=$((2 * $(nproc)))
 
 binary_of() { if [[ $1 == baseline ]]; then echo "$baseline"; else echo "$bin"; fi; }
 
@@ -106,6 +109,7 @@ start_server() {
         echo "clientPort=$port"
         echo "maxClientCnxns=0"
         echo "admin.enableServer=false"
+        [[ $kind != shared ]] || echo "$shared_setting"
         printf '%s\n' "$@"
     } >"$dir/zoo.cfg"
     local command=("$(binary_of "$kind")" server)
@@ -226,6 +230,7 @@ start_cluster() {
     # Nothing but the servers' own work is measured.
     [[ -n ${needs_relay:-} ]] || options+=(--no-relay)
     [[ $kind == ours && -n ${needs_admin:-} ]] || options+=(--conf admin.enableServer=false)
+    [[ $kind != shared ]] || options+=(--conf "$shared_setting")
     [[ $kind != java ]] || options+=(--java all)
     zk_cluster start "${options[@]}" >"$work/start.log" 2>&1 || {
         cat "$work/start.log" >&2

@@ -23,7 +23,7 @@ def bar($y):
 def chart:
     [(headings | to_entries[]) as $heading | published($heading.key) | map(select(.gain))
         | select(length > 0) | $heading.value, .[]] as $lines
-    | [$lines | map(objects | (.unsteady, .trouble) -= ["baseline", "limit"]) | footnotes] as $notes
+    | [$lines | map(objects | (.unsteady, .trouble) -= ["baseline", "limit", "shared"]) | footnotes] as $notes
     | (76 + line_height * ($lines | length)) as $bottom
     | ($bottom + line_height * (($notes | length) + 2)) as $height
     | "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"\(width)\" height=\"\($height)\" viewBox=\"0 0 \(width) \($height)\">",

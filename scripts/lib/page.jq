@@ -62,9 +62,19 @@ def section_table($section): published($section) | select(length > 0)
             "\(.title), \(.unit)", cell("java", "ours"; rounded), ((.gain | values | factor) // ""),
             cell("baseline", "limit"; rounded), ([.cpu | .java, .ours | values | rounded] | join("; "))])
         | transpose | map(select(any(.[1:][]; . != ""))) | transpose | table(1)),
-    (footnotes | "", .);
+    (map((.unsteady, .trouble) -= ["shared"]) | footnotes | "", .);
 
-def all_tables: (.sections | keys_unsorted[]) as $section | "", headings[$section], "", section_table($section);
+# The rates with few dedicated threads.
+def shared_table: [("server", "ensemble") as $section | published($section)[]
+        | select(.shared and .metric == "throughput") | . + {$section}]
+    | select(length > 0)
+    | ([["measure", "shared threads", "beside the default", "CPU, µs"]] + map([
+            "\(headings[.section] | ascii_downcase), \(.title), \(.unit)", cell("shared"; rounded),
+            (.shared / .ours | factor), (.cpu.shared | rounded)]) | table(1)),
+    (map((.unsteady, .trouble) |= map(select(. == "shared"))) | footnotes | "", .);
+
+def all_tables: ((.sections | keys_unsorted[]) as $section | "", headings[$section], "", section_table($section)),
+    "", shared_table;
 
 # The manual describes one release.
 def without_baseline: .run.baseline = ""
@@ -96,6 +106,7 @@ def run_table: def collector($section; $what): .sections[$section].collector | v
 # Replaces what stands between "<!-- figures: NAME -->" and "<!-- end -->".
 def page($text): . as $all | $text | rtrimstr("\n") | split("<!-- figures: ")
     | .[1:] |= map(split(" -->")[0] as $name | ["\($name) -->", "",
-        ($all | if $name == "run" then run_table else section_table($name) end),
+        ($all | if $name == "run" then run_table elif $name == "shared" then shared_table
+            else section_table($name) end),
         "", "<!-- end -->" + split("<!-- end -->")[1]] | join("\n"))
     | join("<!-- figures: ");
