@@ -1,14 +1,14 @@
-//! Clients that are silent give up their threads. They must not notice.
+//! Active clients have their own threads, and silent ones give them up. They must not notice.
 
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use zabkeeper::client::{ClientError, ZooKeeper, request_frame};
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::messages::{EVENT_XID, SetDataRequest, SetDataResponse};
 use zabkeeper::proto::{Acl, CreateMode, EventType, OpCode};
 
-use crate::support::pipelines::check_pipelines;
+use crate::support::pipelines::{HALF_SHARE_THREADS, check_pipelines};
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{TIMEOUT, wait_until};
 
@@ -33,6 +33,65 @@ pub fn threads(server: &TestServer) -> usize {
 pub fn await_parked(server: &TestServer) {
     let parked = wait_until(TIMEOUT, || (threads(server) == 0).then_some(()));
     assert!(parked.is_some(), "{} threads", threads(server));
+}
+
+/// Keeps the clients busy until the server has had `expected` threads for them for two seconds. A thread
+/// without a connection would have ended by then.
+#[track_caller]
+fn await_steady_threads(server: &TestServer, clients: &mut [ZooKeeper], expected: usize) {
+    let mut since = Instant::now();
+    let steady = wait_until(TIMEOUT, || {
+        for client in clients.iter_mut() {
+            client.get("/", false).unwrap();
+        }
+        if threads(server) != expected {
+            since = Instant::now();
+        }
+        (since.elapsed() > Duration::from_secs(2)).then_some(())
+    });
+    assert!(steady.is_some(), "{} threads, and not {expected}", threads(server));
+}
+
+fn connect_many(server: &TestServer, count: usize) -> Vec<ZooKeeper> {
+    (0..count).map(|_| connect(server, 600_000)).collect()
+}
+
+fn start_for_many(more: &[&str]) -> TestServer {
+    let conf = [&["maxClientCnxns=0", "maxSessionTimeout=600000"], more].concat();
+    TestServer::start(Target::Zabkeeper, &Setup::new(&conf, &[]))
+}
+
+#[test]
+fn each_busy_client_has_its_own_thread_by_default() {
+    let server = start_for_many(&[]);
+    let mut clients = connect_many(&server, 100);
+    await_steady_threads(&server, &mut clients, 100);
+    clients.extend(connect_many(&server, 200));
+    await_steady_threads(&server, &mut clients, 256);
+    // The threads of clients that become idle go to those that had none.
+    await_steady_threads(&server, &mut clients[200..], 100);
+}
+
+#[test]
+fn the_settings_say_how_many_busy_clients_have_a_thread() {
+    let cases: [(&[&str], usize); 3] = [
+        (&["dedicatedConnectionThreads=4"], 4),
+        (&["dedicatedConnectionThreads=0"], 0),
+        (&["dedicatedConnectionThreads=4", "idleConnectionParkMs=0"], 20),
+    ];
+    for (conf, expected) in cases {
+        let server = start_for_many(conf);
+        await_steady_threads(&server, &mut connect_many(&server, 20), expected);
+    }
+}
+
+#[test]
+fn a_client_that_pauses_for_less_than_the_idle_time_is_active() {
+    let server = start_for_many(&["idleConnectionParkMs=20s"]);
+    let mut client = connect(&server, 600_000);
+    await_parked(&server);
+    client.get("/", false).unwrap();
+    assert_eq!(threads(&server), 1);
 }
 
 #[test]
@@ -83,7 +142,7 @@ fn a_parked_session_expires_unless_it_pings() {
 #[test]
 fn many_clients_with_several_requests_in_flight_are_answered_in_order() {
     for limit in ["globalOutstandingLimit=10000", "globalOutstandingLimit=20"] {
-        let setup = Setup::new(&["maxClientCnxns=0", limit], &[]);
+        let setup = Setup::new(&["maxClientCnxns=0", HALF_SHARE_THREADS, limit], &[]);
         let server = TestServer::start(Target::Zabkeeper, &setup);
         check_pipelines(server.addr());
         let report = server.word("srvr");

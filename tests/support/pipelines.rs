@@ -13,7 +13,8 @@ use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid};
 
 use super::TIMEOUT;
 
-/// More than two for each core of most machines, so that a server has them share threads.
+/// With this setting, half of the clients have their own threads, and the others share some.
+pub const HALF_SHARE_THREADS: &str = "dedicatedConnectionThreads=20";
 const CLIENTS: usize = 40;
 /// The number of times that each client sends something.
 const ROUNDS: usize = 120;

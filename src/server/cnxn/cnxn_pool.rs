@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 
-use super::cnxn_thread::{self, Idle, Start};
+use super::cnxn_thread::{self, Start};
 use super::disconnect::Disconnect;
-use super::idleness::{Busy, BusyCount};
 use super::open_cnxn::OpenCnxn;
 use super::parked_cnxns::ParkedCnxns;
 use super::thread_budget::{Priority, ThreadBudget};
+use super::thread_permits::ThreadPermits;
 use crate::client_line;
 use crate::common::hashing::FastMap;
 use crate::common::sync::{Mutex, Rank};
@@ -52,7 +52,7 @@ pub(super) struct CnxnPool {
     /// all of them, the others over the first half: a single request mostly has to wake its thread, and
     /// fewer threads sleep less.
     parked: Box<[ParkedCnxns]>,
-    busy_count: Arc<BusyCount>,
+    permits: Arc<ThreadPermits>,
     next: Receiver<Job>,
     state: Mutex<State>,
 }
@@ -72,12 +72,23 @@ struct State {
 
 impl CnxnPool {
     /// No threads yet. There is a set of parked connections for each of the `cores`, up to a limit.
-    /// The process may have `thread_limit` threads.
-    pub(super) fn new(cores: usize, thread_limit: Option<u64>) -> io::Result<CnxnPool> {
+    /// The process may have `thread_limit` threads, and `dedicated` connections should have their own.
+    pub(super) fn new(
+        cores: usize,
+        thread_limit: Option<u64>,
+        dedicated: usize,
+    ) -> io::Result<CnxnPool> {
+        let budget = ThreadBudget::new(thread_limit);
+        let possible = dedicated.min(budget.dedicated_max());
+        if possible < dedicated {
+            log::info!(
+                "Only {possible} of {dedicated} dedicatedConnectionThreads are used, because the system limits threads (ulimit -u, pids.max)"
+            );
+        }
         let (hand_over, next) = bounded(0);
         let state = State {
             hand_over: Some(hand_over),
-            budget: ThreadBudget::new(thread_limit),
+            budget,
             threads: FastMap::default(),
             ended: Vec::new(),
             started: 0,
@@ -85,7 +96,7 @@ impl CnxnPool {
         let state = Mutex::new(Rank::Leaf, state);
         let sets = cores.clamp(1, PARKED_SETS_MAX);
         let parked = (0..sets).map(|_| ParkedCnxns::new()).collect::<Result<_, _>>()?;
-        Ok(CnxnPool { parked, busy_count: BusyCount::new(cores), next, state })
+        Ok(CnxnPool { parked, permits: ThreadPermits::new(possible), next, state })
     }
 
     /// The connections without a thread.
@@ -93,17 +104,15 @@ impl CnxnPool {
         &self.parked
     }
 
-    fn park(&self, open: OpenCnxn, idle: Idle, busy: Busy) -> Result<(), OpenCnxn> {
-        let (busy, sends_several) = match idle {
-            Idle::Silent => (None, false),
-            Idle::FastPath { sends_several } => (Some(busy), sends_several),
-        };
-        let sets = if sends_several { self.parked.len() } else { self.parked.len().div_ceil(2) };
-        let number = open.cnxn().id() as usize % sets.max(1);
-        match self.parked.get(number) {
-            Some(parked) => parked.add(open, busy),
-            None => Err(open),
-        }
+    pub(super) fn permits(&self) -> &Arc<ThreadPermits> {
+        &self.permits
+    }
+
+    /// The set in which to park a connection.
+    #[expect(clippy::indexing_slicing, reason = "the remainder is less than the number of sets")]
+    pub(super) fn set_for(&self, open: &OpenCnxn, is_pipelined: bool) -> &ParkedCnxns {
+        let sets = if is_pipelined { self.parked.len() } else { self.parked.len().div_ceil(2) };
+        &self.parked[open.cnxn().id() as usize % sets]
     }
 
     /// Gives a job to a waiting thread or a new one, or lets it wait for one. Errors, with the job: the
@@ -116,7 +125,7 @@ impl CnxnPool {
             };
             let priority = job.priority();
             let admitted = budget.admit(job, priority);
-            self.busy_count.publish(budget);
+            self.permits.publish(budget);
             let Some(job) = admitted else {
                 let max = budget.max();
                 drop(state);
@@ -153,7 +162,7 @@ impl CnxnPool {
                 let Some(job) = job.lock().take() else { return Ok(()) };
                 let (priority, mut state) = (job.priority(), self.state.lock());
                 let waits = state.budget.refused(job, priority);
-                self.busy_count.publish(&state.budget);
+                self.permits.publish(&state.budget);
                 waits.map_err(|job| (job, error))
             }
         }
@@ -164,9 +173,8 @@ impl CnxnPool {
         loop {
             match job {
                 Job::Serve(open, start) => {
-                    let busy = self.busy_count.enter();
-                    if let Some((open, idle)) = cnxn_thread::run(open, start, &busy)
-                        && let Err(open) = self.park(open, idle, busy)
+                    if let Some((open, parking)) = cnxn_thread::run(open, start, &self.permits)
+                        && let Err(open) = self.set_for(&open, false).add(open, parking.silence)
                     {
                         job = Job::Serve(open, Start::NotParked);
                         continue;
@@ -189,7 +197,7 @@ impl CnxnPool {
     fn finish_job(&self) -> Option<Job> {
         let mut state = self.state.lock();
         let next = state.budget.finish();
-        self.busy_count.publish(&state.budget);
+        self.permits.publish(&state.budget);
         next
     }
 

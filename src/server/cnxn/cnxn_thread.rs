@@ -1,7 +1,7 @@
 //! The thread of a connection: reads frames, passes them to the server, and sends the replies.
 //!
 //! In Java NIO workers do this for any connection that is ready. Here a connection keeps its thread
-//! as long as its client is busy, so a read can be answered without another thread if nothing of its
+//! as long as it is active, so a read can be answered without another thread if nothing of its
 //! session is in flight. A silent client's connection is parked, see [`idleness`](super::idleness).
 
 use std::io::{ErrorKind, Write};
@@ -14,11 +14,12 @@ use super::cnxn_handler::CnxnHandler;
 use super::disconnect::Disconnect;
 use super::drain;
 use super::frame::{FrameReader, NextFrame, SMALL_BYTES};
-use super::idleness::{Busy, FastPathStreak, IdleLimits, IdleTimeout};
+use super::idleness::{FastPathStreak, IdleLimits, IdleTimeout};
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
 use super::slow_clients::{self, STALL_TIMEOUT};
+use super::thread_permits::{ThreadPermit, ThreadPermits};
 use crate::common::net::wire::Wire;
 use crate::status::verdict::{Timings, notice_line};
 
@@ -43,31 +44,30 @@ const SCRATCH_BYTES_MAX: usize = 4096;
 pub(super) enum Start {
     /// It was accepted, at a port for these protocols, and at this time.
     Accepted(Security, Instant),
-    /// It was parked, and its client has sent these bytes since.
-    Woken(Box<[u8]>),
+    /// It was parked, and its client has sent these bytes since. Without a permit it only borrows the
+    /// thread.
+    Woken(Box<[u8]>, Option<ThreadPermit>),
     /// It could not be parked, so it keeps its thread.
     NotParked,
 }
 
-/// The reason why a connection needs no thread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Idle {
-    /// Its client is silent, and nothing of it is in flight; or others need the thread.
-    Silent,
-    /// Its client is one of many on the fast path.
-    FastPath {
-        /// Whether it sends several requests at once.
-        sends_several: bool,
-    },
+/// A connection gives up its thread.
+pub(super) struct Parking {
+    /// The time since its last packet.
+    pub(super) silence: Duration,
 }
 
 /// Serves a connection until it ends, or until it needs no thread; then returns it.
-pub(super) fn run(mut open: OpenCnxn, start: Start, busy: &Busy) -> Option<(OpenCnxn, Idle)> {
+pub(super) fn run(
+    mut open: OpenCnxn,
+    start: Start,
+    permits: &Arc<ThreadPermits>,
+) -> Option<(OpenCnxn, Parking)> {
     let mut frames = FrameReader::default();
-    let result = converse(&mut open, start, &mut frames, busy);
+    let result = converse(&mut open, start, &mut frames, permits);
     drop(frames);
     match result {
-        Ok(idle) => Some((open, idle)),
+        Ok(parking) => Some((open, parking)),
         Err(reason) => {
             end(open, &reason);
             None
@@ -96,24 +96,26 @@ fn converse(
     open: &mut OpenCnxn,
     start: Start,
     frames: &mut FrameReader,
-    busy: &Busy,
-) -> Result<Idle, Disconnect> {
+    permits: &Arc<ThreadPermits>,
+) -> Result<Parking, Disconnect> {
     let limits = IdleLimits::new(open.slot().config().connections.idle_connection_park_ms);
-    let mut idle_timeout = match start {
-        Start::Accepted(security, accepted) => {
-            greet(open, security, frames, busy, accepted)?;
-            IdleTimeout::new(limits)
-        }
-        Start::Woken(received) => {
+    let mut idle_timeout = IdleTimeout::new(limits);
+    let mut permit = None;
+    match start {
+        Start::Accepted(security, accepted) => greet(open, security, frames, permits, accepted)?,
+        Start::Woken(received, acquired) => {
             let taken = frames.fill(&mut &*received).ok();
             assert_eq!(taken, Some(received.len()), "a parked connection reads at most one buffer");
-            IdleTimeout::new(limits)
+            permit = acquired;
         }
-        Start::NotParked => IdleTimeout::endless(),
-    };
+        Start::NotParked => idle_timeout = IdleTimeout::endless(),
+    }
+    if permit.is_some() {
+        idle_timeout.set_active();
+    }
     loop {
-        match serve_requests(open, frames, &mut idle_timeout, busy)? {
-            Some(idle) => return Ok(idle),
+        match serve_requests(open, frames, &mut idle_timeout, &mut permit, permits)? {
+            Some(parking) => return Ok(parking),
             None => open.await_server()?,
         }
     }
@@ -124,10 +126,10 @@ fn greet(
     open: &mut OpenCnxn,
     security: Security,
     frames: &mut FrameReader,
-    busy: &Busy,
+    permits: &Arc<ThreadPermits>,
     accepted: Instant,
 ) -> Result<(), Disconnect> {
-    let soon = slow_clients::first_packet_deadline(busy, accepted);
+    let soon = slow_clients::first_packet_deadline(permits, accepted);
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let server = open.server().ok_or(Disconnect::NotRunning)?;
     if let Some(soon) = soon {
@@ -153,7 +155,7 @@ fn greet(
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
     }
-    handshake(open, server, frames, busy, deadline)
+    handshake(open, server, frames, permits, deadline)
 }
 
 fn report(slot: &ServerSlot, cnxn: &ServerCnxn, reason: &Disconnect) {
@@ -202,7 +204,7 @@ fn handshake(
     open: &OpenCnxn,
     server: &Serving,
     frames: &mut FrameReader,
-    busy: &Busy,
+    permits: &Arc<ThreadPermits>,
     deadline: Instant,
 ) -> Result<(), Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
@@ -219,7 +221,7 @@ fn handshake(
         && let Some(delay) = server.delay(cnxn, frames.frame(length), true)
         && !delay.is_zero()
     {
-        slow_clients::await_rate(open, busy, delay)?;
+        slow_clients::await_rate(open, permits, delay)?;
     }
     let _working = server.work().ok_or(Disconnect::NotRunning)?;
     open.count_received(length);
@@ -280,14 +282,20 @@ fn serve_requests(
     open: &OpenCnxn,
     frames: &mut FrameReader,
     idle_timeout: &mut IdleTimeout,
-    busy: &Busy,
-) -> Result<Option<Idle>, Disconnect> {
-    let (slot, cnxn) = (open.slot(), open.cnxn());
+    permit: &mut Option<ThreadPermit>,
+    permits: &Arc<ThreadPermits>,
+) -> Result<Option<Parking>, Disconnect> {
+    let slot = open.slot();
+    let cnxn = open.cnxn();
     let serving = open.server().ok_or(Disconnect::NotRunning)?;
-    let (server, mut working) = (&**serving, None);
-    let (mut scratch, mut streak) = (Vec::new(), FastPathStreak::default());
-    let (mut has_unrecorded_bytes, mut has_read_last) = (true, false);
-    let (length_max, mut incomplete_since) = (slot.config().packets.jute_maxbuffer, None);
+    let server = &**serving;
+    let length_max = slot.config().packets.jute_maxbuffer;
+    let mut working = None;
+    let mut scratch = Vec::new();
+    let mut streak = FastPathStreak::default();
+    let mut has_unrecorded_bytes = true;
+    let mut has_read_last = false;
+    let mut incomplete_since = None;
     cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
     loop {
         let next = next_frame(server, frames, length_max);
@@ -303,30 +311,36 @@ fn serve_requests(
             // All received frames are answered or passed on. Send all replies at once, then wait
             // for more.
             slot.cnxns().flush(cnxn);
-            slow_clients::await_room(cnxn, busy)?;
-            let is_fast_path = streak.qualifies() && busy.is_one_of_many();
+            slow_clients::await_room(cnxn, permits)?;
+            let is_unneeded = permit.is_none() && streak.qualifies() && idle_timeout.may_park();
+            let is_wanted_back = permits.are_threads_scarce() && idle_timeout.can_park();
             let has_more = !frames.is_empty() || cnxn.wire().may_have_more();
             if cnxn.is_draining() {
                 // The socket still takes new bytes, so a busy client may never let it run empty.
                 if std::mem::replace(&mut has_read_last, true) {
                     return Err(Disconnect::EndOfStream);
                 }
-            } else if is_fast_path && !has_more && idle_timeout.may_park() && cnxn.is_ready() {
-                return Ok(Some(Idle::FastPath { sends_several: streak.sends_several() }));
-            } else if busy.are_threads_scarce() && !has_more && idle_timeout.can_park() {
+            } else if (is_unneeded || is_wanted_back) && !has_more {
                 cnxn.wait_until_established();
                 if cnxn.is_ready() {
-                    return Ok(Some(Idle::Silent));
+                    return Ok(Some(Parking { silence: Duration::ZERO }));
                 }
             }
             if !frames.is_empty() {
-                slow_clients::await_rest(cnxn, busy, &mut incomplete_since)?;
+                slow_clients::await_rest(cnxn, permits, &mut incomplete_since)?;
             }
-            if !fill(cnxn, frames)? && frames.is_empty() && cnxn.free_buffers_if_idle() {
-                return Ok(Some(Idle::Silent));
+            if !fill(cnxn, frames)?
+                && let Some(silence) = idle_timeout.timeout()
+                && frames.is_empty()
+                && cnxn.free_buffers_if_idle()
+            {
+                return Ok(Some(Parking { silence }));
             }
-            has_unrecorded_bytes = true;
-            if idle_timeout.client_is_busy() {
+            if permit.is_none() {
+                *permit = permits.try_acquire();
+                has_unrecorded_bytes = true;
+            }
+            if idle_timeout.set_active() {
                 cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
             }
             continue;
@@ -339,7 +353,7 @@ fn serve_requests(
             streak = FastPathStreak::default();
             if !delay.is_zero() {
                 working = None;
-                slow_clients::await_rate(open, busy, delay)?;
+                slow_clients::await_rate(open, permits, delay)?;
             }
         }
         working = working.or_else(|| serving.work());
@@ -359,7 +373,7 @@ fn serve_requests(
             working = None;
             shrink(&mut scratch);
             slot.cnxns().flush(cnxn);
-            slow_clients::await_room(cnxn, busy)?;
+            slow_clients::await_room(cnxn, permits)?;
         }
     }
 }

@@ -41,7 +41,8 @@ impl CnxnThreads {
     /// Starts the threads `ParkedCnxns`, for the connections of `slot`.
     pub(super) fn start(slot: &Arc<ServerSlot>) -> io::Result<CnxnThreads> {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let pool = Arc::new(CnxnPool::new(cores, thread_limit())?);
+        let dedicated = slot.config().connections.dedicated_connection_threads as usize;
+        let pool = Arc::new(CnxnPool::new(cores, thread_limit(), dedicated)?);
         let limits = IdleLimits::new(slot.config().connections.idle_connection_park_ms);
         let mut threads = CnxnThreads {
             slot: Arc::clone(slot),
@@ -118,6 +119,7 @@ mod tests {
     use crate::common::config::ServerConfig;
     use crate::common::millis::ElapsedMs;
     use crate::common::net::wire;
+    use crate::common::time::elapsed_ms;
     use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::proto::SessionId;
     use crate::session::Session;
@@ -201,6 +203,7 @@ mod tests {
     impl Fixture {
         fn new(park_ms: i32) -> Fixture {
             let mut config = ServerConfig::default();
+            config.connections.dedicated_connection_threads = 2;
             config.connections.idle_connection_park_ms = park_ms;
             let (config, echo) = (Arc::new(config), Arc::new(Echo::default()));
             let slot = ServerSlot::new(config, Arc::default(), Vec::new(), echo.clone(), None);
@@ -237,7 +240,8 @@ mod tests {
         #[track_caller]
         fn await_silent(&self, count: usize) {
             let limits = IdleLimits::new(self.slot.config().connections.idle_connection_park_ms);
-            let silent = |set: &ParkedCnxns| set.count(|cnxn| !limits.needs_thread(cnxn.pace()));
+            let silent =
+                |set: &ParkedCnxns| set.count(|cnxn| !cnxn.is_active(elapsed_ms(), limits));
             wait_until(|| self.threads.pool.parked().iter().map(silent).sum::<usize>() == count);
         }
     }
@@ -320,12 +324,12 @@ mod tests {
     }
 
     #[test]
-    fn many_fast_path_clients_share_a_thread() {
+    fn only_connections_beyond_the_permits_share_a_thread() {
         const GET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x04";
         const SYNC: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x09";
         let fixture = Fixture::new(3_600_000);
-        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let mut clients: Vec<TcpStream> = (0..=2 * cores).map(|_| fixture.connect()).collect();
+        let mut dedicated = [fixture.connect(), fixture.connect()];
+        let mut clients = [fixture.connect(), fixture.connect()];
         let ask = |client: &mut TcpStream| {
             client.write_all(GET).unwrap();
             let mut answer = [0; 12];
@@ -337,6 +341,9 @@ mod tests {
             answer[..8] == *PONG
         };
         for _ in 0..2 {
+            for client in &mut dedicated {
+                assert!((0..40).all(|_| !ask(client)));
+            }
             for client in &mut clients {
                 for count in 1..=16 {
                     assert!(!ask(client), "{count}");
@@ -349,6 +356,11 @@ mod tests {
             }
             fixture.await_parked(0);
         }
+        // A parked connection gets the permit of one that has ended.
+        while !ask(&mut clients[0]) {}
+        drop(dedicated);
+        wait_until(|| !ask(&mut clients[0]));
+        assert!((0..40).all(|_| !ask(&mut clients[0])));
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The connections of clients: accepting, reading and sending. The [`cnxn_handler`] handles their
 //! requests.
 //!
-//! "The connection's thread" is the thread of the pool that reads from it at the moment. A silent
-//! client has none, and nor have many busy ones with quick requests: see `idleness`.
+//! "The connection's thread" is the thread of the pool that reads from it at the moment. An idle
+//! connection has none, nor have those beyond `dedicatedConnectionThreads`: see `idleness`.
 
 pub mod accept_thread;
 pub mod auth_info;
@@ -30,5 +30,6 @@ pub mod server_cnxn;
 pub mod server_slot;
 mod slow_clients;
 mod thread_budget;
+mod thread_permits;
 pub mod traffic;
 pub mod unsent;

@@ -1,5 +1,5 @@
-//! `ParkedCnxns`: connections that have no thread, because their clients are silent or on the fast
-//! path.
+//! `ParkedCnxns`: connections that have no thread, because they are idle or beyond
+//! `dedicatedConnectionThreads`.
 //!
 //! The kernel reports a connection as long as there is something to read (epoll, level-triggered).
 //! So bytes that arrive while a thread parks the connection are not missed.
@@ -13,7 +13,7 @@ use rustix::event::Timespec;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::io::Errno;
 
-use super::idleness::{Busy, IdleLimits, Pace};
+use super::idleness::IdleLimits;
 use super::open_cnxn::OpenCnxn;
 use crate::common::hashing::FastMap;
 use crate::common::millis::ElapsedMs;
@@ -29,32 +29,22 @@ const END: u64 = u64::MAX;
 /// A connection without a thread.
 pub(super) struct ParkedCnxn {
     pub(super) open: OpenCnxn,
-    /// Set if its client is one of many on the fast path.
-    pub(super) busy: Option<Busy>,
-    /// When it was parked, or sent its last request.
-    pub(super) heard_ms: ElapsedMs,
+    /// When it sent its last packet.
+    heard_ms: ElapsedMs,
     /// Whether the kernel watches it.
     is_watched: bool,
 }
 
 impl ParkedCnxn {
-    pub(super) fn pace(&self) -> Pace {
-        match self.busy {
-            Some(_) => Pace::FastPath,
-            None => Pace::Silent(self.silent(time::elapsed_ms())),
-        }
-    }
-
-    fn silent(&self, now_ms: ElapsedMs) -> Duration {
-        Duration::from_millis(u64::try_from(now_ms - self.heard_ms).unwrap_or(0))
+    /// Whether a packet that comes now shows that the connection is active.
+    pub(super) fn is_active(&self, now_ms: ElapsedMs, limits: IdleLimits) -> bool {
+        let silence_ms = (now_ms - self.heard_ms).max(0);
+        limits.is_active(Duration::from_millis(silence_ms.unsigned_abs()))
     }
 
     /// Called when a request was answered.
     pub(super) fn answered(&mut self, now_ms: ElapsedMs, limits: IdleLimits) {
-        if self.busy.is_some() && limits.is_idle(self.silent(now_ms)) {
-            self.busy = None;
-        }
-        if self.busy.is_none() {
+        if !self.is_active(now_ms, limits) {
             self.open.cnxn().free_buffers_if_idle(); // Frees the memory of earlier replies.
         }
         self.heard_ms = now_ms;
@@ -80,11 +70,11 @@ impl ParkedCnxns {
         Ok(ParkedCnxns { epoll, end, cnxns })
     }
 
-    /// Parks a connection; `busy` if its client is on the fast path. Gives it back if that is not
-    /// possible: the set has ended, or the system watches no more descriptors.
-    pub(super) fn add(&self, open: OpenCnxn, busy: Option<Busy>) -> Result<(), OpenCnxn> {
-        let heard_ms = time::elapsed_ms();
-        self.watch(ParkedCnxn { open, busy, heard_ms, is_watched: false })
+    /// Parks a connection after this silence. Gives it back if that is not possible: the set has ended,
+    /// or the system watches no more descriptors.
+    pub(super) fn add(&self, open: OpenCnxn, silence: Duration) -> Result<(), OpenCnxn> {
+        let heard_ms = ElapsedMs(time::elapsed_ms().0 - silence.as_millis() as i64);
+        self.watch(ParkedCnxn { open, heard_ms, is_watched: false })
     }
 
     fn watch(&self, mut parked: ParkedCnxn) -> Result<(), OpenCnxn> {

@@ -15,10 +15,11 @@ use super::cnxn_handler::InlineBatch;
 use super::cnxn_pool::{CnxnPool, Job};
 use super::cnxn_thread::Start;
 use super::disconnect::Disconnect;
-use super::frame::SMALL_BYTES;
+use super::frame::{SMALL_BYTES, split_frame};
 use super::held_back::HeldBack;
-use super::idleness::{IdleLimits, ParkedAction, ReadOutcome};
+use super::idleness::IdleLimits;
 use super::parked_cnxns::{ParkedCnxn, ParkedCnxns};
+use super::thread_permits::ThreadPermit;
 use crate::common::time;
 
 /// The pause after the system has refused a thread.
@@ -87,11 +88,16 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
                 }
             }
         }
+        let now_ms = time::elapsed_ms();
         for cnxn in ready.drain(..) {
-            match listen(&cnxn, limits, &mut received) {
+            let is_active = cnxn.is_active(now_ms, limits);
+            let permit = if is_active { pool.permits().try_acquire() } else { None };
+            match listen(&cnxn, &mut received) {
                 ParkedStep::Stay => put_back(parked, cnxn, &mut left.jobs),
-                ParkedStep::Answer(frames) => round.add(cnxn, frames),
-                ParkedStep::Serve(bytes) => left.jobs.push(serve(parked, cnxn, bytes)),
+                ParkedStep::Answer(frames) if permit.is_none() => round.add(cnxn, frames),
+                ParkedStep::Answer(bytes) | ParkedStep::Serve(bytes) => {
+                    left.jobs.push(serve(parked, cnxn, bytes, permit));
+                }
                 ParkedStep::End(reason) => ended.push((parked.release(cnxn), reason)),
             }
         }
@@ -99,7 +105,7 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
             left.jobs.push(Job::End(ended));
         }
         give(pool, &mut left.jobs);
-        let answer = || round.answer(parked, limits, &mut left);
+        let answer = || round.answer(pool, parked, limits, &mut left);
         if catch_unwind(AssertUnwindSafe(answer)).is_err() {
             // A fault in one client's request ends the connections of the round, and no others.
             round = Round::default();
@@ -109,12 +115,27 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
     // What is left is dropped, and with it the connections.
 }
 
-fn serve(parked: &ParkedCnxns, cnxn: ParkedCnxn, bytes: &[u8]) -> Job {
-    Job::Serve(parked.release(cnxn), Start::Woken(bytes.into()))
+fn serve(
+    parked: &ParkedCnxns,
+    cnxn: ParkedCnxn,
+    bytes: &[u8],
+    permit: Option<ThreadPermit>,
+) -> Job {
+    Job::Serve(parked.release(cnxn), Start::Woken(bytes.into(), permit))
 }
 
 fn put_back(parked: &ParkedCnxns, cnxn: ParkedCnxn, jobs: &mut Vec<Job>) {
     if let Err(open) = parked.put_back(cnxn) {
+        jobs.push(Job::Serve(open, Start::NotParked));
+    }
+}
+
+/// Puts a connection that sends several requests at once into the set for such connections.
+fn spread(pool: &CnxnPool, parked: &ParkedCnxns, cnxn: ParkedCnxn, jobs: &mut Vec<Job>) {
+    let target = pool.set_for(&cnxn.open, true);
+    if std::ptr::eq(target, parked) {
+        put_back(parked, cnxn, jobs);
+    } else if let Err(open) = target.add(parked.release(cnxn), Duration::ZERO) {
         jobs.push(Job::Serve(open, Start::NotParked));
     }
 }
@@ -134,40 +155,35 @@ fn give(pool: &Arc<CnxnPool>, jobs: &mut Vec<Job>) {
 }
 
 /// Reads what the client has sent, and decides.
-fn listen<'a>(parked: &ParkedCnxn, limits: IdleLimits, received: &'a mut [u8]) -> ParkedStep<'a> {
+fn listen<'a>(parked: &ParkedCnxn, received: &'a mut [u8]) -> ParkedStep<'a> {
     let cnxn = parked.open.cnxn();
-    let (read_outcome, error) = match cnxn.wire().read_now(received) {
-        Ok(0) => (ReadOutcome::End, None),
-        Ok(count) => {
-            let bytes = received.split_at(count).0;
-            (ReadOutcome::Bytes { bytes, has_more: cnxn.wire().may_have_more() }, None)
-        }
+    let reason = match cnxn.wire().read_now(received) {
+        Ok(0) => Disconnect::EndOfStream,
+        Ok(count) => return step_for(parked, received.split_at(count).0),
         Err(error) => match error.kind() {
-            ErrorKind::WouldBlock | ErrorKind::Interrupted => (ReadOutcome::Nothing, None),
-            _ => (ReadOutcome::End, Some(error)),
+            ErrorKind::WouldBlock | ErrorKind::Interrupted => return ParkedStep::Stay,
+            _ => Disconnect::of_read(error),
         },
     };
-    let next = limits.next(&read_outcome, parked.pace(), parked.open.fast_path_conditions());
-    let bytes = match read_outcome {
-        ReadOutcome::Bytes { bytes, .. } => bytes,
-        ReadOutcome::Nothing | ReadOutcome::End => &[],
-    };
+    // The client of a closed session or a drained connection may have yet to read its last replies.
+    // That takes a thread, which sees the end again.
+    if cnxn.outbox().is_closing() || cnxn.is_draining() {
+        return ParkedStep::Serve(&[]);
+    }
+    ParkedStep::End(reason)
+}
+
+/// Decides whether the received bytes need a thread.
+fn step_for<'a>(parked: &ParkedCnxn, bytes: &'a [u8]) -> ParkedStep<'a> {
+    let cnxn = parked.open.cnxn();
     let length_max = parked.open.slot().config().packets.jute_maxbuffer;
     let is_acceptable = i32::try_from(bytes.len()).is_ok_and(|length| length - 4 <= length_max);
-    match next {
-        ParkedAction::Stay => ParkedStep::Stay,
-        ParkedAction::Answer
-            if is_acceptable && !cnxn.outbox().is_full() && !cnxn.is_draining() =>
-        {
-            ParkedStep::Answer(bytes)
-        }
-        // The client of a closed session or a drained connection may have yet to read its last
-        // replies. That takes a thread, which sees the end again.
-        ParkedAction::End if !cnxn.outbox().is_closing() && !cnxn.is_draining() => {
-            ParkedStep::End(error.map_or(Disconnect::EndOfStream, Disconnect::of_read))
-        }
-        ParkedAction::Answer | ParkedAction::Wake | ParkedAction::End => ParkedStep::Serve(bytes),
-    }
+    let is_quick = is_acceptable
+        && parked.open.fast_path_conditions().is_quick(bytes)
+        && !cnxn.wire().may_have_more()
+        && !cnxn.outbox().is_full()
+        && !cnxn.is_draining();
+    if is_quick { ParkedStep::Answer(bytes) } else { ParkedStep::Serve(bytes) }
 }
 
 impl Round {
@@ -178,7 +194,13 @@ impl Round {
 
     /// Handles the requests, and puts their connections back. Leaves those that the server does not
     /// handle at once.
-    fn answer(&mut self, parked: &ParkedCnxns, limits: IdleLimits, left: &mut RoundLeftovers) {
+    fn answer(
+        &mut self,
+        pool: &CnxnPool,
+        parked: &ParkedCnxns,
+        limits: IdleLimits,
+        left: &mut RoundLeftovers,
+    ) {
         let Round { cnxns, bytes, scratch } = self;
         for (cnxn, _) in cnxns.iter_mut() {
             // All connections of this thread are held together, so it may wait for them. After an
@@ -217,16 +239,20 @@ impl Round {
             for ((mut cnxn, length), unhandled) in cnxns.drain(..unhandled.len()).zip(unhandled) {
                 let (unhandled, waits_for_capacity) = unhandled;
                 let (frames, next) = rest.split_at(length);
-                let (_handled, frames) = frames.split_at(length - unhandled);
+                let (handled, frames) = frames.split_at(length - unhandled);
                 rest = next;
                 if unhandled == 0 {
                     cnxn.answered(now_ms, limits);
-                    put_back(parked, cnxn, &mut left.jobs);
+                    if split_frame(handled).is_some_and(|(_, more)| !more.is_empty()) {
+                        spread(pool, parked, cnxn, &mut left.jobs);
+                    } else {
+                        put_back(parked, cnxn, &mut left.jobs);
+                    }
                 } else if waits_for_capacity {
                     parked.stop_watching(&mut cnxn);
                     left.held_back.add(cnxn, frames);
                 } else {
-                    left.jobs.push(serve(parked, cnxn, frames));
+                    left.jobs.push(serve(parked, cnxn, frames, None));
                 }
             }
         }

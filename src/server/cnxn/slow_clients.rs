@@ -7,9 +7,9 @@ use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
 use super::disconnect::Disconnect;
-use super::idleness::Busy;
 use super::open_cnxn::OpenCnxn;
 use super::server_cnxn::ServerCnxn;
+use super::thread_permits::ThreadPermits;
 use crate::common::time;
 
 /// How long a client may keep others waiting. It is far below the usual timeouts of their sessions.
@@ -17,14 +17,14 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Waits until the client has read enough of its replies.
-pub(super) fn await_room(cnxn: &ServerCnxn, busy: &Busy) -> Result<(), Disconnect> {
+pub(super) fn await_room(cnxn: &ServerCnxn, permits: &ThreadPermits) -> Result<(), Disconnect> {
     let (outbox, mut since) = (cnxn.outbox(), None);
-    while busy.are_threads_scarce()
+    while permits.are_threads_scarce()
         && outbox.is_full()
         && !outbox.is_closing()
         && !outbox.is_closed()
     {
-        check(busy, *since.get_or_insert_with(Instant::now), "does not read its replies")?;
+        check(permits, *since.get_or_insert_with(Instant::now), "does not read its replies")?;
         outbox.wait_for_room(Some(Instant::now() + POLL_INTERVAL));
     }
     outbox.wait_until_drained();
@@ -35,11 +35,11 @@ pub(super) fn await_room(cnxn: &ServerCnxn, busy: &Busy) -> Result<(), Disconnec
 /// frame began.
 pub(super) fn await_rest(
     cnxn: &ServerCnxn,
-    busy: &Busy,
+    permits: &ThreadPermits,
     since: &mut Option<Instant>,
 ) -> Result<(), Disconnect> {
-    while busy.are_threads_scarce() {
-        check(busy, *since.get_or_insert_with(Instant::now), "does not finish its request")?;
+    while permits.are_threads_scarce() {
+        check(permits, *since.get_or_insert_with(Instant::now), "does not finish its request")?;
         if cnxn.wire().wait_until_readable(Instant::now() + POLL_INTERVAL).is_ok() {
             break;
         }
@@ -49,7 +49,11 @@ pub(super) fn await_rest(
 
 /// Lets a client wait for its rate limit. Nothing is read from it meanwhile. The wait ends early with
 /// its server, and when the limits change. It fails if the connection ends.
-pub(super) fn await_rate(open: &OpenCnxn, busy: &Busy, delay: Duration) -> Result<(), Disconnect> {
+pub(super) fn await_rate(
+    open: &OpenCnxn,
+    permits: &ThreadPermits,
+    delay: Duration,
+) -> Result<(), Disconnect> {
     let (cnxns, cnxn, since) = (open.slot().cnxns(), open.cnxn(), Instant::now());
     let version = cnxns.rate_limits().version();
     cnxns.flush(cnxn);
@@ -66,7 +70,7 @@ pub(super) fn await_rate(open: &OpenCnxn, busy: &Busy, delay: Duration) -> Resul
         if cnxn.session().is_none() {
             check_new_session(open)?;
         }
-        check(busy, since, "is over its rate limit")?;
+        check(permits, since, "is over its rate limit")?;
         cnxn.outbox().wait_until_closed(left.min(POLL_INTERVAL));
     }
     Ok(())
@@ -88,12 +92,12 @@ fn check_new_session(open: &OpenCnxn) -> Result<(), Disconnect> {
 
 /// While threads are scarce: when a new connection must have sent its first packet. The time in the
 /// queue counts, so that silent connections leave it quickly.
-pub(super) fn first_packet_deadline(busy: &Busy, accepted: Instant) -> Option<Instant> {
-    busy.are_threads_scarce().then(|| accepted + STALL_TIMEOUT)
+pub(super) fn first_packet_deadline(permits: &ThreadPermits, accepted: Instant) -> Option<Instant> {
+    permits.are_threads_scarce().then(|| accepted + STALL_TIMEOUT)
 }
 
-fn check(busy: &Busy, since: Instant, what: &str) -> Result<(), Disconnect> {
-    if busy.do_others_wait() && since.elapsed() >= STALL_TIMEOUT {
+fn check(permits: &ThreadPermits, since: Instant, what: &str) -> Result<(), Disconnect> {
+    if permits.do_others_wait() && since.elapsed() >= STALL_TIMEOUT {
         let why = format!("the client {what}, and others wait for its thread");
         return Err(Disconnect::Io(io::Error::new(ErrorKind::TimedOut, why)));
     }

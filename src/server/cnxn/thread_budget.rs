@@ -14,6 +14,8 @@ use std::collections::VecDeque;
 /// About the threads that a leader has without any client.
 const OWN_THREADS: usize = 48;
 const BUDGET_MIN: usize = 4;
+/// So many threads are left for short jobs, so that each probe does not make threads scarce.
+const SHORT_JOBS: usize = 4;
 
 /// Whom a job serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +49,11 @@ impl<J> ThreadBudget<J> {
     /// The most threads for connections.
     pub(super) fn max(&self) -> usize {
         self.max
+    }
+
+    /// The most connections that can keep a thread for as long as they are active.
+    pub(super) fn dedicated_max(&self) -> usize {
+        (self.configured / 2).saturating_sub(SHORT_JOBS)
     }
 
     /// Whether connections have to give their threads back as soon as they can.

@@ -22,4 +22,5 @@ pub mod removed_files;
 pub mod shell;
 mod sick_members;
 pub mod status;
+mod task_limit;
 pub mod words;

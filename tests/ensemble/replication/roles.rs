@@ -18,7 +18,7 @@ use crate::harness::scenarios::{
 };
 use crate::security::tls::greet;
 use crate::support::certificates::Certificates;
-use crate::support::pipelines::check_pipelines;
+use crate::support::pipelines::{HALF_SHARE_THREADS, check_pipelines};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
 fn reattach(
@@ -62,7 +62,7 @@ fn a_sync_shows_the_writes_that_a_session_had_in_flight_elsewhere() {
 
 #[test]
 fn pipelines_to_every_server_are_answered_in_order() {
-    let cluster = Cluster::start(&three().observers(&[Z]));
+    let cluster = Cluster::start(&three().observers(&[Z]).conf(HALF_SHARE_THREADS));
     cluster.ids().for_each(|id| check_pipelines(cluster.node(id).addr()));
 }
 

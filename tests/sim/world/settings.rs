@@ -25,6 +25,7 @@ const OPTIONS: &[(u64, &str, &[&str])] = &[
     (8, "globalOutstandingLimit", &["2", "20"]),
     (12, "request_throttle_max_requests", &["3"]),
     (2, "idleConnectionParkMs", &["20", "100", "0"]),
+    (2, "dedicatedConnectionThreads", &["0", "1", "3"]),
     (6, "learner.asyncSending", &["true"]),
     (8, "enableEagerACLCheck", &["true"]),
     (8, "syncEnabled", &["false"]),

@@ -13,10 +13,13 @@ options! {
         client_tcp_keep_alive: bool = false => "clientTcpKeepAlive";
         /// time after which a connection without a session is closed
         sessionless_cnxn_timeout_ms: i32 = 10_000 => "nio.sessionlessCnxnTimeout", note "ms";
-        /// a connection that is idle for this long releases its thread, and many busy ones share
-        /// threads too; 0 or less = every connection keeps its own. Not in Java
+        /// a connection that is idle for this long releases its thread; 0 or less = every connection
+        /// keeps its own, also beyond dedicatedConnectionThreads. Not in Java
         idle_connection_park_ms: i32 = 1000 => "idleConnectionParkMs", kind "duration", note "ms",
             by lenient_ms;
+        /// so many active connections each have their own thread; further ones share a few threads,
+        /// which takes less CPU time. Not in Java
+        dedicated_connection_threads: i32 = 256 => "dedicatedConnectionThreads", by thread_count;
         /// selector threads
         num_selector_threads: i32 = 1 => "nio.numSelectorThreads", shown "max(1, sqrt(cores/2))",
             by num_selector_threads;
@@ -26,6 +29,16 @@ options! {
         /// serve read-only clients while LOOKING
         readonlymode_enabled: bool = false => "readonlymode.enabled" = "readonlymode.enabled",
             for "ensemble", by only_true;
+    }
+}
+
+fn thread_count(reader: &mut Reader<'_>, property: &str, default: i32) -> Checked<i32> {
+    let Some(text) = reader.system.get(property) else { return Ok(default) };
+    match text.trim().parse() {
+        Ok(count) if count >= 0 => Ok(count),
+        _ => Err(ConfigError::arguments(format!(
+            "{property}={text}: it must be a number, 0 or more"
+        ))),
     }
 }
 

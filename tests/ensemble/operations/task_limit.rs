@@ -1,0 +1,90 @@
+//! A member that may have far fewer threads than it has busy clients.
+
+use rustix::process::{Resource, Rlimit, geteuid, getrlimit, setrlimit};
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
+use zabkeeper::proto::{OpCode, Zxid};
+
+use crate::harness::cluster::{Cluster, ClusterSetup, Node};
+use crate::harness::scenarios::start_with_leader_3;
+use crate::support::TIMEOUT;
+use crate::support::server::Target::Zabkeeper as Z;
+use crate::support::skip::skip_unless_required;
+
+const CLIENTS: i32 = 1000;
+const SESSION_MS: i32 = 600_000;
+
+/// The kernel counts the tasks of a user, and exempts root. So the member runs as a user that has no
+/// other process, and may still use root's files.
+fn limit_to_128_tasks(node: &mut Node) {
+    let user = format!("--reuid={}", 40_000 + std::process::id() % 20_000);
+    node.wrapper = vec![
+        "setpriv",
+        user.leak(),
+        "--securebits=+no_setuid_fixup",
+        "--inh-caps=+dac_override",
+        "--ambient-caps=+dac_override",
+        "prlimit",
+        "--nproc=128",
+    ];
+}
+
+/// All clients have requests in flight at once. Each `sync` needs a thread.
+fn write_and_read(clients: &mut [ZooKeeper]) {
+    let set = SetDataRequest { path: "/".into(), data: None, version: -1 };
+    let sync = SyncRequest { path: Some("/".into()) };
+    let get = GetDataRequest { path: "/".into(), watch: false };
+    for client in clients.iter_mut() {
+        client.send(OpCode::SetData, &set).unwrap();
+        client.send(OpCode::Sync, &sync).unwrap();
+        client.send(OpCode::GetData, &get).unwrap();
+    }
+    for client in clients {
+        for _ in 0..3 {
+            assert_eq!(client.raw().read_reply().unwrap().header.err, 0);
+        }
+    }
+}
+
+#[test]
+fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
+    if !geteuid().is_root() {
+        skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+        return;
+    }
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
+    let setup = ClusterSetup::new(&[Z, Z, Z])
+        .tick(2000)
+        .conf("maxClientCnxns=0")
+        .conf(&format!("maxSessionTimeout={SESSION_MS}"));
+    let mut cluster = Cluster::prepare(&setup);
+    limit_to_128_tasks(cluster.node_mut(2));
+    start_with_leader_3(&mut cluster);
+    cluster.node(2).await_log("Only 16 of 256 dedicatedConnectionThreads are used");
+    let connect =
+        |_| cluster.await_that("a session", || cluster.node(2).try_client(SESSION_MS).ok());
+    let mut clients: Vec<ZooKeeper> = (0..CLIENTS).map(connect).collect();
+    write_and_read(&mut clients);
+    write_and_read(&mut clients);
+
+    cluster.await_same_zxid(&[1, 2, 3]);
+    cluster.node_mut(3).kill();
+    // These requests wait for threads during the election.
+    for client in &mut clients {
+        let _ = client.send(OpCode::Sync, &SyncRequest { path: Some("/".into()) });
+    }
+    cluster.await_leader(&[2]);
+    let address = cluster.node(2).addr();
+    for client in &mut clients {
+        if client.raw().read_reply().is_ok() {
+            continue;
+        }
+        let session = client.credentials();
+        let reattach = || ZooKeeper::reattach(address, SESSION_MS, &session, Zxid(0), TIMEOUT).ok();
+        *client = cluster.await_that("the session is back", reattach);
+    }
+    write_and_read(&mut clients);
+    let (_, stat) = clients[0].get("/", false).unwrap();
+    assert_eq!(stat.version, 3 * CLIENTS);
+}
