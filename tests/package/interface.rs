@@ -350,6 +350,13 @@ fn functions() {
     let _: fn(&mut ZooKeeper, Vec<MultiOp>) -> Result<Vec<MultiResult>, ClientError> =
         ZooKeeper::multi;
     let _: fn(&mut ZooKeeper, &str) -> Result<Option<String>, ClientError> = ZooKeeper::sync;
+    // Since 0.5.0.
+    let _: fn(&mut ZooKeeper) -> Result<(), ClientError> = ZooKeeper::ping;
+    let _: fn(&mut ZooKeeper, Duration) -> Result<Option<SessionEvent>, ClientError> =
+        ZooKeeper::next_event;
+    let _: fn(&mut ZooKeeper, &str, AddWatchMode) -> Result<(), ClientError> = ZooKeeper::add_watch;
+    let _: fn(&mut RawConnection) -> Result<(), ClientError> = RawConnection::send_ping;
+    let _: fn(&RawConnection) -> Duration = RawConnection::timeout;
     let _: fn(&mut ZooKeeper, &str, &[u8]) -> Result<(), ClientError> = ZooKeeper::auth;
     let _: fn(ZooKeeper) -> Result<(), ClientError> = ZooKeeper::close;
     let _: fn(&mut ZooKeeper, OpCode, &Stat) -> Result<i32, ClientError> = ZooKeeper::send;

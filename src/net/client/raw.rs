@@ -76,7 +76,6 @@ impl RawConnection {
     }
 
     /// The timeout of reads and writes.
-    #[cfg(any(test, feature = "testing"))]
     pub fn timeout(&self) -> Duration {
         self.timeout
     }
@@ -129,7 +128,6 @@ impl RawConnection {
     }
 
     /// Sends a ping; its reply has the same xid, [`PING_XID`](crate::proto::messages::PING_XID).
-    #[cfg(any(test, feature = "testing"))]
     pub fn send_ping(&mut self) -> Result<(), ClientError> {
         self.send_request_bytes(crate::proto::messages::PING_XID, OpCode::Ping.as_i32(), &[])
     }

@@ -15,14 +15,15 @@ use super::raw::{RawConnection, Reply, new_session_request, resume_request};
 use super::{ClientError, NO_SESSION, ToEndpoint};
 use crate::jute::{Buffer, Jute};
 use crate::proto::messages::{
-    AUTH_XID, ConnectRequest, ConnectResponse, CreateRequest, CreateTtlRequest, DeleteRequest,
-    GetAclRequest, GetChildrenRequest, GetDataRequest, ReconfigRequest, SetAclRequest,
-    SetDataRequest, SyncRequest, WatcherEvent,
+    AUTH_XID, AddWatchRequest, ConnectRequest, ConnectResponse, CreateRequest, CreateTtlRequest,
+    DeleteRequest, GetAclRequest, GetChildrenRequest, GetDataRequest, PING_XID, ReconfigRequest,
+    SetAclRequest, SetDataRequest, SyncRequest, WatcherEvent,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResult};
-use crate::proto::{Acl, CreateMode, OpCode, SessionId, Stat, Zxid};
+use crate::proto::{Acl, AddWatchMode, CreateMode, OpCode, SessionId, Stat, Zxid};
 
-/// A session with a server.
+/// A session with a server. No thread keeps it alive: an idle session expires without
+/// [`ZooKeeper::ping`].
 pub struct ZooKeeper {
     connection: RawConnection,
     session: ConnectResponse,
@@ -177,14 +178,15 @@ impl ZooKeeper {
         self.call(operation::Delete, &DeleteRequest { path: path.into(), version })
     }
 
-    /// `getData`.
+    /// `getData`: returns the value, which is `None` for null, and the stat. With `watch`, the next
+    /// change or the deletion of the node causes one [event](ZooKeeper::next_event).
     pub fn get(&mut self, path: &str, watch: bool) -> Result<(Buffer, Stat), ClientError> {
         let request = GetDataRequest { path: path.to_owned(), watch };
         let response = self.call(operation::GetData, &request)?;
         Ok((response.data, response.stat))
     }
 
-    /// `setData`; version -1 matches any.
+    /// `setData`: replaces the value, and returns the new stat; version -1 matches any.
     pub fn set(
         &mut self,
         path: &str,
@@ -195,13 +197,14 @@ impl ZooKeeper {
         Ok(self.call(operation::SetData, &request)?.stat)
     }
 
-    /// `getChildren`.
+    /// `getChildren`: returns the names, in no promised order. With `watch`, the next change of that
+    /// list causes one [event](ZooKeeper::next_event).
     pub fn children(&mut self, path: &str, watch: bool) -> Result<Vec<String>, ClientError> {
         let request = GetChildrenRequest { path: path.to_owned(), watch };
         Ok(self.call(operation::GetChildren, &request)?.children)
     }
 
-    /// `getACL`.
+    /// `getACL`: returns the node's access control list and its stat.
     pub fn acl(&mut self, path: &str) -> Result<(Vec<Acl>, Stat), ClientError> {
         let request = GetAclRequest { path: path.to_owned() };
         let response = self.call(operation::GetAcl, &request)?;
@@ -241,6 +244,39 @@ impl ZooKeeper {
     pub fn auth(&mut self, scheme: &str, auth: &[u8]) -> Result<(), ClientError> {
         self.connection.send_auth(scheme, auth)?;
         let reply = self.receive(AUTH_XID)?;
+        ClientError::check(reply.header.err)
+    }
+
+    /// `addWatch`: a persistent watch.
+    pub fn add_watch(&mut self, path: &str, mode: AddWatchMode) -> Result<(), ClientError> {
+        let request = AddWatchRequest { path: path.to_owned(), mode: mode as i32 };
+        let response = self.call(operation::AddWatch, &request)?;
+        ClientError::check(response.err)
+    }
+
+    /// The next event: one that was read already, or the next one from the connection within
+    /// `timeout`. `None` if there is none.
+    pub fn next_event(&mut self, timeout: Duration) -> Result<Option<SessionEvent>, ClientError> {
+        if let Some(event) = self.events.pop_front() {
+            return Ok(Some(event));
+        }
+        let usual = self.connection.timeout();
+        self.connection.set_timeout(timeout)?;
+        let result = self.read();
+        self.connection.set_timeout(usual)?;
+        match result {
+            Ok(None) => Ok(self.events.pop_front()),
+            Ok(Some(reply)) => Err(ClientError::BadReply(format!("unasked: {:?}", reply.header))),
+            Err(ClientError::Timeout) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sends a ping and waits for its reply. Call it after a third of the session timeout without
+    /// another request, also while you wait for events.
+    pub fn ping(&mut self) -> Result<(), ClientError> {
+        self.connection.send_ping()?;
+        let reply = self.receive(PING_XID)?;
         ClientError::check(reply.header.err)
     }
 

@@ -1,17 +1,14 @@
 //! Calls that only tests make.
 
-use std::time::Duration;
-
-use super::{SessionEvent, ZooKeeper, create_request};
+use super::{ZooKeeper, create_request};
 use crate::client::raw::RawConnection;
 use crate::client::{ClientError, operation, sasl};
 use crate::jute::Jute;
 use crate::proto::messages::{
-    AddWatchRequest, ExistsRequest, GetAllChildrenNumberRequest, GetEphemeralsRequest, PING_XID,
-    SET_WATCHES_XID, SetWatches,
+    ExistsRequest, GetAllChildrenNumberRequest, GetEphemeralsRequest, SET_WATCHES_XID, SetWatches,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResult};
-use crate::proto::{Acl, AddWatchMode, ClientInfo, Code, CreateMode, OpCode, Stat};
+use crate::proto::{Acl, ClientInfo, Code, CreateMode, OpCode, Stat};
 use crate::sasl::SaslClient;
 
 impl ZooKeeper {
@@ -45,24 +42,6 @@ impl ZooKeeper {
         self.call_with_xid(SET_WATCHES_XID, OpCode::SetWatches, watches)
     }
 
-    /// The next event: one that was read already, or the next one from the connection within
-    /// `timeout`. `None` if there is none.
-    pub fn next_event(&mut self, timeout: Duration) -> Result<Option<SessionEvent>, ClientError> {
-        if let Some(event) = self.events.pop_front() {
-            return Ok(Some(event));
-        }
-        let usual = self.connection.timeout();
-        self.connection.set_timeout(timeout)?;
-        let result = self.read();
-        self.connection.set_timeout(usual)?;
-        match result {
-            Ok(None) => Ok(self.events.pop_front()),
-            Ok(Some(reply)) => Err(ClientError::BadReply(format!("unasked: {:?}", reply.header))),
-            Err(ClientError::Timeout) => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
     /// `exists`: `None` if the node does not exist.
     pub fn exists(&mut self, path: &str, watch: bool) -> Result<Option<Stat>, ClientError> {
         let request = ExistsRequest { path: path.to_owned(), watch };
@@ -82,13 +61,6 @@ impl ZooKeeper {
         })
     }
 
-    /// `addWatch`: a persistent watch.
-    pub fn add_watch(&mut self, path: &str, mode: AddWatchMode) -> Result<(), ClientError> {
-        let request = AddWatchRequest { path: path.to_owned(), mode: mode as i32 };
-        let response = self.call(operation::AddWatch, &request)?;
-        ClientError::check(response.err)
-    }
-
     /// `whoAmI`.
     pub fn who_am_i(&mut self) -> Result<Vec<ClientInfo>, ClientError> {
         Ok(self.call(operation::WhoAmI, &())?.client_info)
@@ -105,13 +77,6 @@ impl ZooKeeper {
         let request = GetAllChildrenNumberRequest { path: path.to_owned() };
         let response = self.call(operation::GetAllChildrenNumber, &request)?;
         Ok(response.total_number)
-    }
-
-    /// Sends a ping and waits for its reply.
-    pub fn ping(&mut self) -> Result<(), ClientError> {
-        self.connection.send_ping()?;
-        let reply = self.receive(PING_XID)?;
-        ClientError::check(reply.header.err)
     }
 
     fn call_with_xid(
