@@ -25,10 +25,29 @@
     clippy::unwrap_used
 )]
 
-#[doc(inline)]
-pub use zabkeeper_base::{jute, proto, records};
+/// Sessions with any ZooKeeper server.
+///
+#[cfg_attr(doc, doc = concat!("```\n", include_str!("../tests/tools/examples/client.rs"), "```\n"))]
+///
 #[doc(inline)]
 pub use zabkeeper_net::client;
+
+/// ZooKeeper's messages as Rust types.
+///
+#[cfg_attr(doc, doc = concat!("```\n", include_str!("../tests/tools/examples/proto.rs"), "```\n"))]
+///
+#[doc(inline)]
+pub use zabkeeper_base::proto;
+
+/// The encoding and decoding of records.
+///
+#[cfg_attr(doc, doc = concat!("```\n", include_str!("../tests/tools/examples/jute.rs"), "```\n"))]
+///
+#[doc(inline)]
+pub use zabkeeper_base::jute;
+
+#[doc(inline)]
+pub use zabkeeper_base::records;
 
 #[cfg_attr(not(feature = "testing"), doc(hidden))]
 pub mod run;

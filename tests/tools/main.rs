@@ -10,6 +10,7 @@ mod command_line;
 mod connection;
 mod damage;
 mod doctor;
+mod examples;
 mod foresight;
 mod guide;
 mod installations;
