@@ -33,6 +33,9 @@ const COMMANDS: &[(&str, &[Row])] = &[
     ]),
     ("Read and move data", &[
         ("cli", "The ZooKeeper shell (zkCli.sh)", |_, args| tools::cli::run(args, &version::full())),
+        ("get", "Print the value of a znode, byte for byte", tool),
+        ("put", "Set the value of a znode from a file or standard input", tool),
+        ("watch", "Follow the changes below a path", tool),
         ("export", "Print a subtree of any ZooKeeper as JSON Lines", tool),
         ("import", "Write an export into any ZooKeeper", tool),
         ("diff", "Compare two subtrees, of ensembles or exports", tool),

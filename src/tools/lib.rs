@@ -13,6 +13,7 @@ pub mod cli;
 mod client_login;
 mod connect_failure;
 mod connection;
+mod data;
 mod default_parser;
 mod error;
 mod four_letter_word_main;
@@ -57,7 +58,7 @@ type Run = fn(&[String], &mut Output) -> Result<ExitCode, ToolError>;
 
 /// The subcommands: Java's class names, in kebab case. Each has the text for `--help` and `-h`,
 /// unless its own parser knows these options.
-const TOOLS: [(&str, Option<&str>, Run); 12] = [
+const TOOLS: [(&str, Option<&str>, Run); 15] = [
     ("txn-log-toolkit", None, txn_log_toolkit::run),
     ("snapshot-formatter", Some(snapshot_formatter::HELP), snapshot_formatter::run),
     ("snapshot-comparer", Some(snapshot_comparer::HELP), snapshot_comparer::run),
@@ -71,6 +72,9 @@ const TOOLS: [(&str, Option<&str>, Run); 12] = [
     ("reconfig", Some(reconfig::USAGE), reconfig::run),
     ("backup", None, |line, out| run_parsed(line, out, backup::backup)),
     ("restore", None, |line, out| run_parsed(line, out, backup::restore)),
+    ("get", None, |line, out| run_parsed(line, out, data::get::run)),
+    ("put", None, |line, out| run_parsed(line, out, data::put::run)),
+    ("watch", None, |line, out| run_parsed(line, out, data::watch::run)),
     ("export", None, |line, out| run_parsed(line, out, transfer::export::run)),
     ("import", None, |line, out| run_parsed(line, out, transfer::import::run)),
     ("diff", None, |line, out| run_parsed(line, out, transfer::diff::run)),
@@ -117,6 +121,9 @@ pub fn syntax() -> Vec<clap::Command> {
     all.extend([
         backup::BackupArgs::command().name("backup"),
         backup::RestoreArgs::command().name("restore"),
+        data::get::GetArgs::command().name("get"),
+        data::put::PutArgs::command().name("put"),
+        data::watch::WatchArgs::command().name("watch"),
         transfer::export::ExportArgs::command().name("export"),
         transfer::import::ImportArgs::command().name("import"),
         transfer::diff::DiffArgs::command().name("diff"),

@@ -9,6 +9,7 @@ mod backup;
 mod command_line;
 mod connection;
 mod damage;
+mod data;
 mod doctor;
 mod examples;
 mod foresight;

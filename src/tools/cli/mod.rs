@@ -17,6 +17,7 @@ mod console;
 mod context;
 mod ensemble;
 mod failure;
+mod hints;
 mod history_file;
 mod nodes;
 mod notices;
@@ -40,4 +41,9 @@ pub fn run(args: impl Iterator<Item = OsString>, version: &str) -> std::process:
         return std::process::ExitCode::FAILURE;
     };
     shell::run(&args, version).into()
+}
+
+/// Whether the shell has a command of this name.
+pub fn has_command(name: &str) -> bool {
+    commands::COMMANDS.iter().any(|command| command.name == name)
 }

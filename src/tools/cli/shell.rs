@@ -19,6 +19,7 @@ use super::console::{Console, Pipe, expanded};
 use super::context::Context;
 use super::ensemble;
 use super::failure::Failure;
+use super::hints;
 use super::notices::{Notice, Notices, Printer};
 use super::report::{Format, Report, Stream};
 use super::terminal::Terminal;
@@ -114,6 +115,9 @@ fn run_commands(
     } else {
         let tokens = shell.options.command.clone();
         shell.process(&tokens, report);
+        if let Some(hint) = hints::after_one_shot(&tokens) {
+            report.out.note(hint);
+        }
     }
     shell.notices.flush();
     Ok(shell.exit_code)

@@ -41,14 +41,14 @@ pub(super) fn compare_paths(a: &str, b: &str) -> Ordering {
 }
 
 /// The rest of `path` after `top`: empty, or with a leading slash. `None` outside that subtree.
-pub(super) fn below<'a>(top: &str, path: &'a str) -> Option<&'a str> {
+pub(crate) fn below<'a>(top: &str, path: &'a str) -> Option<&'a str> {
     let rest = path.trim_end_matches('/').strip_prefix(top.trim_end_matches('/'))?;
     (rest.is_empty() || rest.starts_with('/')).then_some(rest)
 }
 
 /// The path of a node after its subtree has moved.
 #[expect(clippy::expect_used, reason = "files and walks give only the nodes of their subtree")]
-pub(super) fn moved(path: &str, from: &str, to: &str) -> String {
+pub(crate) fn moved(path: &str, from: &str, to: &str) -> String {
     match below(from, path).expect("the node is in the subtree") {
         "" => to.to_owned(),
         rest => [to.trim_end_matches('/'), rest].concat(),
@@ -65,7 +65,7 @@ pub(crate) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A path on a command line.
-pub(super) fn parse_path(text: &str) -> Result<String, PathError> {
+pub(crate) fn parse_path(text: &str) -> Result<String, PathError> {
     validate_path(text).map(|()| text.to_owned())
 }
 

@@ -15,30 +15,30 @@ use crate::proto::{Code, OpCode};
 const WINDOW_BYTES: usize = 64 << 10;
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The xid and the operation, which count for `jute.maxbuffer`.
-pub(super) const HEADER_BYTES: usize = 8;
+pub(crate) const HEADER_BYTES: usize = 8;
 
-pub(super) const LOGIN_ADVICE: &str =
+pub(crate) const LOGIN_ADVICE: &str =
     "Log in as a user with that permission or as the super user, with --auth-file or --sasl";
 
 /// An encoded request.
 pub(crate) struct Request {
     pub(super) op: OpCode,
-    pub(super) body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
     /// The bytes of a read, or of the reply to a write.
     pub(super) weight: usize,
 }
 
 impl Request {
-    pub(super) fn new(op: OpCode, record: &impl Jute) -> Request {
+    pub(crate) fn new(op: OpCode, record: &impl Jute) -> Request {
         let body = record.to_bytes();
         Request { op, weight: size_of::<i32>() + HEADER_BYTES + body.len(), body }
     }
 
-    pub(super) fn get_acl(path: &str) -> Request {
+    pub(crate) fn get_acl(path: &str) -> Request {
         Request::new(OpCode::GetAcl, &GetAclRequest { path: path.to_owned() })
     }
 
-    pub(super) fn get_data(path: &str) -> Request {
+    pub(crate) fn get_data(path: &str) -> Request {
         Request::new(OpCode::GetData, &GetDataRequest { path: path.to_owned(), watch: false })
     }
 
@@ -114,13 +114,13 @@ impl Pipeline {
     }
 
     /// For requests that must not be repeated.
-    pub(super) fn write(&mut self, requests: &[Request]) -> Result<Replies, ToolError> {
+    pub(crate) fn write(&mut self, requests: &[Request]) -> Result<Replies, ToolError> {
         self.exchange(requests).map_err(|error| self.lost(&error))
     }
 
     /// Whether the server's `jute.maxbuffer` admits a request of this length. It tells only by closing
     /// the connection, so this sends a read with padding, which servers ignore.
-    pub(super) fn accepts(&mut self, bytes: usize) -> Result<bool, ToolError> {
+    pub(crate) fn accepts(&mut self, bytes: usize) -> Result<bool, ToolError> {
         self.read(&[Request::get_acl("/")])?;
         let mut padded = Request::get_acl("/");
         padded.body.resize(bytes.saturating_sub(HEADER_BYTES).max(padded.body.len()), 0);
@@ -191,7 +191,7 @@ pub(crate) fn found<T: Jute>(reply: &Reply, path: &str) -> Result<Option<T>, Too
 }
 
 /// Names the node that a server has refused, and the remedy.
-pub(super) fn refusal(action: &str, path: &str, error: &ClientError) -> ToolError {
+pub(crate) fn refusal(action: &str, path: &str, error: &ClientError) -> ToolError {
     let advice = match error.code() {
         Some(Code::NoAuth) => LOGIN_ADVICE,
         Some(Code::InvalidAcl) => "An id of its ACL is malformed, or the server lacks its scheme",

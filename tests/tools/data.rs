@@ -1,0 +1,168 @@
+//! `zabkeeper get`, `put` and `watch`, on our server and on Java's.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use zabkeeper::client::ZooKeeper;
+use zabkeeper::compare::launch::process::Process;
+use zabkeeper::proto::{Acl, CreateMode, perms};
+
+use crate::support::outcome::Outcome;
+use crate::support::server::{Setup, Target, TestServer, both_targets};
+use crate::support::{LONG_SESSION_MS, TIMEOUT, guide, skip, wait_until};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
+
+/// Runs a line in a shell, in the server's directory.
+fn run(server: &TestServer, line: &str) -> Outcome {
+    let bin = Path::new(BINARY).parent().unwrap().display();
+    let mut shell = guide::shell(line);
+    shell.env("PATH", format!("{bin}:{}", std::env::var("PATH").unwrap()));
+    Outcome::of(shell.env("ZABKEEPER_SERVERS", server.connect_string()).current_dir(server.dir()))
+}
+
+fn session(server: &TestServer) -> ZooKeeper {
+    ZooKeeper::connect(server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap()
+}
+
+/// A running `watch --json`.
+struct Watch {
+    _process: Process,
+    output: PathBuf,
+    lines_read: usize,
+}
+
+impl Watch {
+    fn start(server: &TestServer, arguments: &str) -> Watch {
+        let output = server.dir().join("events");
+        let mut command = Command::new(BINARY);
+        command.args(["watch", "--json"]).args(arguments.split(' '));
+        command.stdout(File::create(&output).unwrap());
+        Watch { _process: Process::spawn(&mut command, None).unwrap(), output, lines_read: 0 }
+    }
+
+    #[track_caller]
+    fn expect(&mut self, event: &str, path: &str) -> Value {
+        let line: Option<Value> = wait_until(TIMEOUT, || {
+            let text = fs::read_to_string(&self.output).ok()?;
+            serde_json::from_str(text.lines().nth(self.lines_read)?).ok()
+        });
+        let line = line.expect(event);
+        assert!(line["event"] == event && line["path"] == path, "{event} {path}: {line}");
+        self.lines_read += 1;
+        line
+    }
+}
+
+#[test]
+fn a_value_comes_back_byte_for_byte_and_a_refused_one_changes_nothing() {
+    for target in both_targets() {
+        let server = TestServer::start(*target, &Setup::default());
+        check_values(&server);
+        check_refusals(&server);
+    }
+}
+
+fn check_values(server: &TestServer) {
+    let mut zk = session(server);
+    let large = Vec::from_iter((0..=u8::MAX).cycle().take(1_000_000));
+    for (value, put) in [
+        (&large[..], "put /a/b/v value --create"),
+        (b"\xef\xbb\xbf two words\r\n\n", "put /a/b/v <value"),
+        (b"", "put /a/b/v - --create <value"),
+        (b"\0\xff", "put /b/v value --if-version 2 --servers $ZABKEEPER_SERVERS/a"),
+    ] {
+        fs::write(server.dir().join("value"), value).unwrap();
+        run(server, &format!("zabkeeper {put}; zabkeeper get /a/b/v | cmp - value")).done();
+        assert!(zk.get("/a/b/v", false).unwrap().0.as_deref() == Some(value), "{put}");
+    }
+    assert_eq!(run(server, "zabkeeper get /a").done(), "", "a null value");
+}
+
+fn check_refusals(server: &TestServer) {
+    let mut zk = session(server);
+    let closed = [Acl::new(perms::ADMIN, "world", "anyone")];
+    zk.create("/closed", None, &closed, CreateMode::Persistent).unwrap();
+    fs::write(server.dir().join("long"), vec![0; 1 << 20]).unwrap();
+    for (line, part) in [
+        ("get /new", "/new does not exist"),
+        ("get /closed", "--auth-file"),
+        ("get /a/b/v >/dev/full", "standard output"),
+        ("put /new value", "--create"),
+        ("put /closed value", "--auth-file"),
+        ("put /closed/x value --create", "--auth-file"),
+        ("put /a value --if-version 5", "is not 5"),
+        ("put /a long", "jute.maxbuffer"),
+        ("put /new/x long --create", "jute.maxbuffer"),
+    ] {
+        run(server, &format!("zabkeeper {line}")).assert_refused(part);
+    }
+    run(server, "zabkeeper put /a hello").assert_wrong_usage("printf VALUE");
+    run(server, "zabkeeper put /a .").assert_wrong_usage("Cannot read .");
+    run(server, "zabkeeper put /a value 127.0.0.1:1").assert_wrong_usage("unexpected argument");
+    assert_eq!(zk.get("/a", false).unwrap().1.version, 0);
+    assert_eq!(zk.exists("/new", false).unwrap(), None);
+    let first = run(server, "zabkeeper watch /closed | head -1").done();
+    assert!(first.contains("may miss changes"), "{first}");
+}
+
+#[test]
+fn a_watch_shows_each_change_and_marks_a_gap() {
+    for target in both_targets() {
+        let server = TestServer::start(*target, &Setup::default());
+        let mut watch = Watch::start(&server, &format!("/app --servers {}/top", server.addr()));
+        watch.expect("Watching", "/app");
+        let mut zk = session(&server);
+        for path in ["/top", "/top/apple", "/top/app", "/top/app/ü \"x"] {
+            zk.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
+        }
+        watch.expect("NodeCreated", "/app");
+        watch.expect("NodeCreated", "/app/ü \"x");
+        for stat in [(); 20].map(|()| zk.set("/top/app", None, -1).unwrap()) {
+            assert_eq!(watch.expect("NodeDataChanged", "/app")["zxid"], stat.mzxid.to_string());
+        }
+
+        // A frozen server closes no connection, so only the pings show the gap.
+        let pid = Pid::from_raw(server.pid().unwrap().cast_signed()).unwrap();
+        kill_process(pid, Signal::STOP).unwrap();
+        watch.expect("Disconnected", "/app");
+        kill_process(pid, Signal::CONT).unwrap();
+        watch.expect("Reconnected", "/app");
+        session(&server).delete("/top/app/ü \"x", -1).unwrap();
+        watch.expect("NodeDeleted", "/app/ü \"x");
+    }
+}
+
+#[test]
+fn a_watch_moves_to_the_next_server() {
+    let mut first = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let second = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let mut watch =
+        Watch::start(&second, &format!("/ --servers {},{}", first.addr(), second.addr()));
+    watch.expect("Watching", "/");
+    first.kill();
+    watch.expect("Disconnected", "/");
+    watch.expect("Reconnected", "/");
+    run(&second, "echo | zabkeeper put /").done();
+    watch.expect("NodeDataChanged", "/");
+}
+
+#[test]
+fn only_a_terminal_is_told_of_put_and_watch() {
+    if skip::lacks(&["script"]) {
+        return;
+    }
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    for (line, hint) in [
+        ("echo x | zabkeeper cli create -s /v", "zabkeeper put PATH"),
+        ("zabkeeper cli addWatch /v", "zabkeeper watch PATH"),
+        ("zabkeeper put /v", "There is no value"),
+    ] {
+        let shown = run(&server, &format!("script -q -c '{line}' /dev/null"));
+        assert!(shown.out.contains(hint), "{shown:?}");
+        assert!(!run(&server, line).err.contains(hint), "{line}");
+    }
+}
