@@ -76,7 +76,18 @@ choose_config() { # [CFG]
     ZOO_DATADIR=
     ZOO_DATALOGDIR=
     echo "$ZOOCFG: no such file, or it cannot be read" >&2
+    [ -e "$ZOOCFG" ] || suggest_sample
   fi
+}
+
+suggest_sample() {
+  local sample
+  for sample in "$ZOOCFGDIR/zoo_sample.cfg" "${ZOOBINDIR%/*}/conf/zoo_sample.cfg"; do
+    if [ -f "$sample" ]; then
+      printf 'To begin with the sample: cp %q %q\n' "$sample" "$ZOOCFG" >&2
+      return 0
+    fi
+  done
 }
 
 # Only with ZOO_DATADIR_AUTOCREATE_DISABLE: without the directories there is no place for a pid file.

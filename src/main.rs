@@ -5,6 +5,7 @@
 
 use std::ffi::OsString;
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, Parser};
@@ -144,6 +145,12 @@ fn commands() -> impl Iterator<Item = &'static Row> {
 
 /// Prints the help, or an error with the nearest command.
 fn without_command(args: &[OsString]) -> ExitCode {
+    if let Some(word) = args.first().and_then(|word| word.to_str())
+        && let Some(step) = next_step(word)
+    {
+        let text = format!("error: '{word}' is no command of zabkeeper. {step}");
+        return console::fail(text, exit_code::ExitCode::InvalidInvocation).into();
+    }
     let width = commands().map(|(name, ..)| name.len()).max().unwrap_or(0);
     let mut list = String::new();
     for (task, rows) in COMMANDS {
@@ -161,6 +168,27 @@ fn without_command(args: &[OsString]) -> ExitCode {
         .after_help(AFTER_HELP);
     program.clone().get_matches_from(args);
     console::fail(program.render_help(), exit_code::ExitCode::InvalidInvocation).into()
+}
+
+/// The advice for a first word that is not misspelt, but belongs after another command.
+fn next_step(word: &str) -> Option<String> {
+    let is_option = word.starts_with('-');
+    let is_config = word.ends_with(".cfg") || word.ends_with(".properties");
+    if tools::cli::has_command(word) {
+        Some(format!("The shell has it: zabkeeper cli {word} ..."))
+    } else if word == "-server" || (!is_option && word.contains(':')) {
+        Some("To open the shell: zabkeeper cli -server HOST:PORT".to_owned())
+    } else if ["start", "start-foreground", "stop", "restart"].contains(&word) {
+        Some(format!("Use zkServer.sh {word}, or in the foreground: zabkeeper server zoo.cfg"))
+    } else if ["ruok", "srvr", "mntr", "cons", "conf", "dump"].contains(&word) {
+        Some(format!("To send it to a server: zabkeeper four-letter-word HOST PORT {word}"))
+    } else if word.parse::<u16>().is_ok() {
+        Some(format!("To run a server: zabkeeper server {word} DATADIR"))
+    } else if !is_option && (is_config || Path::new(word).is_file()) {
+        Some(format!("To run a server: zabkeeper server {word}"))
+    } else {
+        None
+    }
 }
 
 fn print_completions(args: Args) -> ExitCode {

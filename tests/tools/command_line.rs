@@ -228,6 +228,12 @@ fn a_wrong_command_gets_a_suggestion() {
         ("checkconfig", "'check-config'"),
         ("membership sho zoo.cfg", "'show'"),
         ("doctor --jsno data", "'--json'"),
+        ("zoo.cfg", "zabkeeper server zoo.cfg"),
+        ("2181 data", "zabkeeper server 2181 DATADIR"),
+        ("ls /", "zabkeeper cli ls"),
+        ("-server zk1", "zabkeeper cli -server"),
+        ("start", "zkServer.sh start"),
+        ("ruok", "zabkeeper four-letter-word"),
         ("", "Commands:"),
     ] {
         let Outcome { code, out, err } = run(here, line);

@@ -103,3 +103,27 @@ fn a_checked_configuration_starts_a_server() {
     let text = run(&format!("{block}{THEN_ASK_AND_STOP}"));
     assert!(text.contains("errors: 0, warnings: ") && text.contains("Mode: standalone"), "{text}");
 }
+
+#[test]
+fn the_first_command_serves_the_page() {
+    let block = commands(README, "clone");
+    let start = block.split('#').next().unwrap();
+    let admin = Port::claim().unwrap();
+    let port = admin.number();
+    let text = run(&format!(
+        r"sed -i 's/^admin.enableServer=false/admin.serverPort={port}/' conf/zoo_sample.cfg
+        {start}{THEN_ASK_AND_STOP}
+        until exec 3<>/dev/tcp/127.0.0.1/{port}; do kill -0 $server; sleep 0.1; done
+        printf 'GET / HTTP/1.0\r\n\r\n' >&3
+        cat <&3"
+    ));
+    assert!(text.contains(" 200 ") && text.contains("Members of the ensemble"), "{text}");
+}
+
+#[test]
+fn a_start_without_a_configuration_names_the_sample() {
+    for start in ["scripts/zkServer.sh start", "zabkeeper server"] {
+        let text = run(&format!("rm conf/zoo.cfg; ! {start}"));
+        assert!(text.contains("conf/zoo_sample.cfg") && !text.contains("quotes"), "{text}");
+    }
+}

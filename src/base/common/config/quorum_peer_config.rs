@@ -73,6 +73,10 @@ impl Configuration {
             [port, directory, rest @ ..] if rest.len() <= 2 => {
                 short_form(port, directory, rest, system, environment)
             }
+            [] => Err(ConfigError::arguments(
+                "Invalid number of arguments: 0. Name a file such as conf/zoo_sample.cfg, or a \
+                 port and a directory: zabkeeper server 2181 ./data",
+            )),
             // Java shows them. After a stray blank they may hold a password.
             _ => Err(ConfigError::arguments(format!(
                 "Invalid number of arguments: {}. A value with a blank needs quotes",
