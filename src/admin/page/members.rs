@@ -44,7 +44,8 @@ impl Members {
     pub(super) fn describe(&self, process: &ProcessView, view: &ViewReport, json: &mut Json) {
         let server = process.current_server.get().filter(|server| server.is_running());
         let learners = server.map(|server| server.role().learners()).unwrap_or_default();
-        let heard = Heard { view, learners: &learners, answers: &self.others.answers() };
+        let (answers, answered_ms) = self.others.answers();
+        let heard = Heard { view, learners: &learners, answers: &answers };
         let own = describe_self(process);
         let ensemble = heard.ensemble(&own);
         let first_missed = self.first_missed(&ensemble);
@@ -71,6 +72,9 @@ impl Members {
                 json.key("is_voter").boolean(ensemble.is_voter(id));
                 json.key("address").text(&address.unwrap_or_default());
                 describe_server(server, json);
+                if heard.is_zxid_from_answer(id) {
+                    json.key("zxid_age_ms").integer(now_ms - answered_ms);
+                }
                 json.percentiles("sync_us", server.timings.sync);
                 json.percentiles("round_trip_us", round_trip(&ensemble.servers, Some(id)));
                 let (answer, reason) = ensemble.can_stop(id);
@@ -185,6 +189,13 @@ impl Heard<'_> {
 
     fn learner(&self, id: ServerId) -> Option<&LearnerReport> {
         self.learners.iter().rev().find(|learner| learner.link.id == id)
+    }
+
+    /// A member knows the present zxid only of itself, and of the followers that it leads.
+    fn is_zxid_from_answer(&self, id: ServerId) -> bool {
+        let is_acked = self.learner(id).is_some_and(|it| it.is_synced && it.last_acked.is_some());
+        let has_answered = self.answers.get(&id).is_some_and(|said| said.zxid.is_some());
+        id != self.view.id && !is_acked && has_answered
     }
 
     /// By the acknowledgements if this server leads, or else by the answers of one round.

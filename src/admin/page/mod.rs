@@ -112,7 +112,13 @@ impl Page {
                 let viewer = authorizer.admit(request)?;
                 let after: Vec<&str> = request.parameters("after").collect();
                 let contains = request.parameter("contains").unwrap_or_default();
-                node::node(server.db(), &viewer, node_path, (&after, contains))
+                let is_oldest_first = match request.parameter("order") {
+                    None | Some("newest") => false,
+                    Some("oldest") => true,
+                    Some(_) => return Err((400, "The order must be newest or oldest")),
+                };
+                let part = node::Part { after: &after, contains, is_oldest_first };
+                node::node(server.db(), &viewer, node_path, part)
             }),
             "/page/data" => self.with_server(|server| {
                 node::data(server.db(), &authorizer.admit(request)?, node_path)

@@ -3,6 +3,7 @@
 //! The tree's guard is held for one part of the children only, and nothing is checked, copied or
 //! printed under it. Data and ACLs are shared with the tree.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use super::json_response::json_response;
@@ -24,6 +25,17 @@ const TEXT_BYTES_MAX: usize = 64 << 10;
 const BINARY_BYTES_MAX: usize = 4 << 10;
 const NO_NODE: Denied = (404, "This node does not exist");
 const NOT_READABLE: Denied = (403, "You may not read this node");
+
+/// The part of the children that a request asks for.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Part<'a> {
+    /// The part begins after the first of these names that is still there; without names, at the
+    /// start of the list.
+    pub after: &'a [&'a str],
+    /// Only children whose names have this text count.
+    pub contains: &'a str,
+    pub is_oldest_first: bool,
+}
 
 /// A node and a part of its children, copied from the tree.
 struct NodeCopy {
@@ -55,33 +67,72 @@ impl NodeSummary {
 }
 
 impl NodeCopy {
-    /// The children come newest first. They begin after the first name in `after` that is still
-    /// there, or with the newest one if `after` is empty. `None`: the node does not exist, or none
-    /// of these. Only those count whose names have the text `contains`.
-    fn take(tree: &DataTree, path: &str, (after, contains): (&[&str], &str)) -> Option<NodeCopy> {
+    /// `lock` takes the tree's guard. `None`: the node does not exist, or no child of `part.after`.
+    fn take<G: Deref<Target = DataTree>>(
+        lock: impl Fn() -> G,
+        path: &str,
+        part: Part<'_>,
+    ) -> Option<NodeCopy> {
+        if part.is_oldest_first && part.after.is_empty() {
+            return NodeCopy::take_oldest(lock, path, part);
+        }
+        let tree = lock();
         let node = tree.node(path)?;
-        let top = path.trim_end_matches('/');
-        let sibling = |name: &&str| tree.node(&format!("{top}/{name}"));
-        let mut children = match after {
-            [] => node.child_nodes(),
-            names => names
-                .iter()
-                .filter(|name| !name.is_empty() && !name.contains('/'))
-                .find_map(sibling)?
-                .older_siblings(),
+        let first = match part.after {
+            [] => node.child_nodes().next(),
+            names => part.next(names.iter().find_map(|name| child(&tree, path, name))?),
         };
+        Some(NodeCopy::new(node, first, part))
+    }
+
+    /// A node links only to its newest child. The walk to the oldest releases the guard after each
+    /// step, so that writes go on.
+    fn take_oldest<G: Deref<Target = DataTree>>(
+        lock: impl Fn() -> G,
+        path: &str,
+        part: Part<'_>,
+    ) -> Option<NodeCopy> {
+        // The last child of each step. Any of them may be deleted before the next step.
+        let mut passed: Vec<String> = Vec::new();
+        loop {
+            let tree = lock();
+            let node = tree.node(path)?;
+            let start = passed.iter().rev().find_map(|name| child(&tree, path, name));
+            let mut older = start.map_or(node.child_nodes(), |start| start.older_siblings());
+            match older.by_ref().take(SEARCHED_MAX).last().or(start) {
+                Some(last) if older.next().is_some() => passed.push(last.name().to_owned()),
+                oldest => return Some(NodeCopy::new(node, oldest, part)),
+            }
+        }
+    }
+
+    fn new(node: NodeRef<'_>, first: Option<NodeRef<'_>>, part: Part<'_>) -> NodeCopy {
+        let mut children = std::iter::successors(first, |child| part.next(*child));
         let mut last = None;
         let searched =
             children.by_ref().take(SEARCHED_MAX).inspect(|child| last = Some(child.name()));
-        let found = searched.filter(|child| child.name().contains(contains));
-        Some(NodeCopy {
+        let found = searched.filter(|child| child.name().contains(part.contains));
+        NodeCopy {
             node: NodeSummary::new(node),
             data: node.data_buffer(),
             children: found.take(CHILDREN_MAX).map(NodeSummary::new).collect(),
             has_more: children.next().is_some(),
             last_searched: last.map(str::to_owned),
-        })
+        }
     }
+}
+
+impl Part<'_> {
+    fn next<'t>(&self, child: NodeRef<'t>) -> Option<NodeRef<'t>> {
+        if self.is_oldest_first { child.newer_sibling() } else { child.older_siblings().next() }
+    }
+}
+
+fn child<'t>(tree: &'t DataTree, parent: &str, name: &str) -> Option<NodeRef<'t>> {
+    if name.is_empty() || name.contains('/') {
+        return None;
+    }
+    tree.node(&format!("{}/{name}", parent.trim_end_matches('/')))
 }
 
 /// Answers as `getData`, `getACL` and `getChildren2` together would answer the viewer.
@@ -89,9 +140,9 @@ pub(super) fn node(
     db: &ZkDatabase,
     viewer: &Caller<'_>,
     path: &str,
-    part: (&[&str], &str),
+    part: Part<'_>,
 ) -> Result<Response, Denied> {
-    let node_copy = NodeCopy::take(&db.tree(), path, part);
+    let node_copy = NodeCopy::take(|| db.tree(), path, part);
     let NodeCopy { node, data, children, has_more, last_searched } = node_copy.ok_or(NO_NODE)?;
     if !viewer.may(perms::READ, &node.acl) {
         return Err(NOT_READABLE);
@@ -245,6 +296,10 @@ mod tests {
         tree
     }
 
+    fn newest_first<'a>(after: &'a [&'a str], contains: &'a str) -> Part<'a> {
+        Part { after, contains, is_oldest_first: false }
+    }
+
     fn names(node_copy: &NodeCopy) -> Vec<&str> {
         node_copy.children.iter().map(|child| child.name.as_str()).collect()
     }
@@ -253,17 +308,20 @@ mod tests {
     fn children_come_in_parts_whatever_is_deleted_meanwhile() {
         let paths: Vec<String> = (0..250).map(|n| format!("/a/{n}")).collect();
         let tree = tree_with(["/a"].into_iter().chain(paths.iter().map(String::as_str)));
-        let first = NodeCopy::take(&tree, "/a", (&[], "")).unwrap();
+        let first = NodeCopy::take(|| &tree, "/a", newest_first(&[], "")).unwrap();
         assert_eq!((names(&first)[0], names(&first)[99], first.has_more), ("249", "150", true));
-        let next = NodeCopy::take(&tree, "/a", (&["gone", "151"], "")).unwrap();
+        let next = NodeCopy::take(|| &tree, "/a", newest_first(&["gone", "151"], "")).unwrap();
         assert_eq!((names(&next)[0], names(&next)[99]), ("150", "51"));
-        let last = NodeCopy::take(&tree, "/a", (&["51"], "")).unwrap();
+        let last = NodeCopy::take(|| &tree, "/a", newest_first(&["51"], "")).unwrap();
         assert_eq!((names(&last).len(), last.has_more), (51, false));
         for after in ["gone", "", "../a", "/a/3"] {
-            assert!(NodeCopy::take(&tree, "/a", (&[after], "")).is_none(), "{after:?}");
+            assert!(
+                NodeCopy::take(|| &tree, "/a", newest_first(&[after], "")).is_none(),
+                "{after:?}"
+            );
         }
-        assert!(NodeCopy::take(&tree, "/none", (&[], "")).is_none());
-        let root = NodeCopy::take(&tree, "/", (&["a"], "")).unwrap();
+        assert!(NodeCopy::take(|| &tree, "/none", newest_first(&[], "")).is_none());
+        let root = NodeCopy::take(|| &tree, "/", newest_first(&["a"], "")).unwrap();
         assert_eq!(names(&root), ["zookeeper"]);
     }
 
@@ -271,11 +329,32 @@ mod tests {
     fn a_search_looks_at_a_bounded_part_and_can_go_on() {
         let paths: Vec<String> = (0..SEARCHED_MAX + 10).map(|n| format!("/a/{n}.")).collect();
         let tree = tree_with(["/a", "/a/x1"].into_iter().chain(paths.iter().map(String::as_str)));
-        let first = NodeCopy::take(&tree, "/a", (&[], "x")).unwrap();
+        let first = NodeCopy::take(|| &tree, "/a", newest_first(&[], "x")).unwrap();
         assert_eq!((names(&first).len(), first.has_more), (0, true));
         let after = first.last_searched.unwrap();
-        let next = NodeCopy::take(&tree, "/a", (&[&after], "x")).unwrap();
+        let next = NodeCopy::take(|| &tree, "/a", newest_first(&[&after], "x")).unwrap();
         assert_eq!((&*after, names(&next), next.has_more), ("10.", vec!["x1"], false));
+    }
+
+    #[test]
+    fn the_head_of_a_long_queue_is_reached_in_steps_while_it_is_consumed() {
+        let paths: Vec<String> = (0..SEARCHED_MAX + 10).map(|n| format!("/a/{n}")).collect();
+        let queue_from = |head: usize| {
+            tree_with(["/a"].into_iter().chain(paths[head..].iter().map(String::as_str)))
+        };
+        let whole = queue_from(0);
+        let part = Part { is_oldest_first: true, ..Part::default() };
+        // The first step ends at the child 10.
+        for head in [0, 10, 11] {
+            let consumed = queue_from(head);
+            let is_first = std::cell::Cell::new(true);
+            let lock = || if is_first.replace(false) { &whole } else { &consumed };
+            let copy = NodeCopy::take(lock, "/a", part).unwrap();
+            assert_eq!(names(&copy), Vec::from_iter((head..head + 100).map(|n| n.to_string())));
+        }
+        let next = NodeCopy::take(|| &whole, "/a", Part { after: &["gone", "99"], ..part });
+        assert_eq!(names(&next.unwrap())[0], "100");
+        assert!(NodeCopy::take(|| &whole, "/a/0", part).unwrap().children.is_empty());
     }
 
     #[test]

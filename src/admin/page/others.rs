@@ -85,8 +85,8 @@ impl Others {
         Ok(Others { answers, asked_ms: Mutex::new(Rank::Leaf, None), ask, _thread: thread })
     }
 
-    /// The last answers of the members. Begins the next round if it is time.
-    pub(super) fn answers(&self) -> Answers {
+    /// The last answers of the members, and the end of their round. Begins the next round if it is time.
+    pub(super) fn answers(&self) -> (Answers, ElapsedMs) {
         let now_ms = time::elapsed_ms();
         let mut asked_ms = self.asked_ms.lock();
         if asked_ms.is_none_or(|asked_ms| now_ms - asked_ms >= INTERVAL_MS) {
@@ -95,7 +95,7 @@ impl Others {
         }
         drop(asked_ms);
         let (at_ms, answers) = self.answers.lock().clone();
-        if now_ms - at_ms < FRESH_MS { answers } else { Answers::new() }
+        if now_ms - at_ms < FRESH_MS { (answers, at_ms) } else { (Answers::new(), at_ms) }
     }
 }
 

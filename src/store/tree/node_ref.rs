@@ -119,6 +119,12 @@ impl<'a> NodeRef<'a> {
         ChildNodes { tables: self.tables, next: self.node.next }
     }
 
+    /// The sibling that was created next after this node.
+    pub fn newer_sibling(&self) -> Option<NodeRef<'a>> {
+        let id = self.node.prev.some()?;
+        Some(NodeRef { tables: self.tables, id, node: self.tables.nodes.node(id) })
+    }
+
     /// The stored digest; 0 for nodes that do not count.
     pub fn digest(&self) -> u32 {
         self.node.digest

@@ -68,6 +68,8 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.await_that(
         "document.querySelector('#members').innerText.split('zabkeeper-').length === 5",
     );
+    // The leader has to ask only the observer for its zxid.
+    browser.await_that("document.querySelector('#members').innerText.split(' s ago').length === 2");
     take(&browser, "page-overview");
     check_links(&browser, admin.number());
     check_top(&browser, &mut client);
@@ -128,6 +130,8 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     browser.await_that("document.querySelector('#more-children').hidden");
     browser.open(&format!("{page}#/tree/shop/config"));
     browser.await_that("document.querySelector('.data')?.innerText.includes('retries')");
+    check_json(&browser, &page, &mut client);
+    check_oldest_first(&browser, &page);
 
     browser.open(&format!("{page}#/tree/shop"));
     check_du(&browser);
@@ -376,4 +380,40 @@ fn take(browser: &Browser, name: &str) {
         let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/images");
         browser.photograph(&folder.join(format!("{name}.png")));
     }
+}
+
+fn check_json(browser: &Browser, page: &str, client: &mut ZooKeeper) {
+    let deep = "[".repeat(1000) + &"]".repeat(1000);
+    for (stored, shown) in [
+        (
+            r#"{"id":72057594037927937,"1":[1.0,{}],"id":"<b>\",{ "}"#,
+            "{\n  \"id\": 72057594037927937,\n  \"1\": [\n    1.0,\n    {}\n  ],\n  \"id\": \"<b>\\\",{ \"\n}",
+        ),
+        ("\u{feff}[true]\r\n", "[\n  true\n]"),
+        ("{a,b}", "{a,b}"),
+        (&deep, &deep),
+    ] {
+        let mode = CreateMode::PersistentSequential;
+        let path = client.create("/json", Some(stored.as_bytes()), &Acl::open_unsafe(), mode);
+        let path = path.unwrap();
+        browser.open(&format!("{page}#/tree{path}"));
+        let shown = json!(shown);
+        browser.await_that(&format!("document.querySelector('.data')?.textContent === {shown}"));
+        client.delete(&path, -1).unwrap();
+    }
+}
+
+fn check_oldest_first(browser: &Browser, page: &str) {
+    let await_line = |index: usize, number: &str| {
+        browser.await_that(&format!(
+            "document.querySelectorAll('#children .name')[{index}]?.innerText.endsWith('{number}')"
+        ));
+    };
+    browser.open(&format!("{page}#/tree/shop/orders"));
+    await_line(0, "09999");
+    browser.value("document.querySelector('#children-order').focus()");
+    browser.press("O");
+    await_line(0, "00000");
+    browser.value("document.querySelector('#more-children').click()");
+    await_line(199, "00199");
 }

@@ -35,6 +35,12 @@ function timing(times) {
   return { text: micros(times.p50), class: times.p50 >= 100e3 ? 'number bad' : 'number', title: `99 % within ${micros(times.p99)}` };
 }
 
+/** Without its age, the leader's zxid would seem to be behind that of a busy follower. */
+function lastZxid({ zxid, zxid_age_ms: ageMs }) {
+  if (!zxid) return '–';
+  return ageMs === undefined ? zxid : `${zxid}, ${Math.max(1, Math.round(ageMs / 1000))} s ago`;
+}
+
 function memberRow(member, now) {
   const { role } = member;
   const [lag, unit] = member.lag !== undefined ? [member.lag, 'write'] : [member.queued_packets, 'packet'];
@@ -46,7 +52,7 @@ function memberRow(member, now) {
       memberState(member, now),
       { text: member.can_stop, class: { yes: '', no: 'bad', unknown: 'soft' }[member.can_stop], title: member.reason },
       member.version || '–',
-      { text: member.zxid || '–', class: 'mono' },
+      { text: lastZxid(member), class: 'mono' },
       { text: lag === undefined ? '–' : lag === 0 ? 'nothing' : plural(lag, unit), class: lag > 0 ? '' : 'soft' },
       { text: member.clients === undefined ? '–' : number(member.clients), class: 'number' },
       timing(member.sync_us),

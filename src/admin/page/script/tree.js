@@ -7,6 +7,10 @@ const shown = { path: null, list: null, count: 0, children: [], hasMore: false, 
 const drawn = { list: null, children: [] };
 /** Counts the requests, because a late answer must not replace a newer one. */
 let asked = 0;
+/** The order of the long lists that are shown: 'newest' or 'oldest' first. */
+let childOrder = 'newest';
+/** Deeper JSON stays as it is, because its indentation grows with the square of its length. */
+const JSON_DEPTH_MAX = 32;
 
 const nodeAddress = (path) => `#/tree${path.split('/').map(encodeURIComponent).join('/')}`;
 const below = (path, name) => (path === '/' ? `/${name}` : `${path}/${name}`);
@@ -22,7 +26,7 @@ async function openNode(path) {
   const waiting = () => make('div', { class: 'waiting' });
   find('node-body').replaceChildren(waiting(), waiting(), waiting());
   try {
-    const node = await ask('/page/node', [['path', path]]);
+    const node = await ask('/page/node', { path, order: childOrder });
     if (requestId !== asked) return;
     showNode(node);
     if (node.children.length > 0 || path === '/') keepList(path, node);
@@ -42,7 +46,7 @@ async function openSiblings(requestId) {
   const parent = parentOf(shown.path);
   if (shown.list === parent) return showChildren();
   try {
-    const node = await ask('/page/node', [['path', parent]]);
+    const node = await ask('/page/node', { path: parent, order: childOrder });
     if (requestId === asked) keepList(parent, node);
   } catch {
     if (requestId === asked) keepList(shown.path, { child_count: 0, children: [], has_more: false });
@@ -118,7 +122,37 @@ function showData(data) {
   if (data === null) return make('p', { class: 'hint' }, 'No data (null).');
   if (data.text === '') return make('p', { class: 'hint' }, 'No data.');
   const attributes = { class: data.hex ? 'data hex' : 'data', tabindex: '0', role: 'region', 'aria-label': 'Data' };
-  return make('pre', attributes, data.hex ? hexLines(data.hex) : data.text);
+  return make('pre', attributes, data.hex ? hexLines(data.hex) : indentJson(data.text));
+}
+
+/**
+ * Changes only the blanks of JSON, and leaves any other text as it is. `JSON.stringify` would round
+ * long numbers such as session ids, and reorder or drop keys.
+ */
+function indentJson(text) {
+  try {
+    if (typeof JSON.parse(text.trim()) !== 'object') return text;
+  } catch {
+    return text;
+  }
+  let result = '';
+  let depth = 0;
+  const newLine = () => `\n${'  '.repeat(depth)}`;
+  for (const token of text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|\S/g)) {
+    if (token === '{' || token === '[') {
+      depth += 1;
+      if (depth > JSON_DEPTH_MAX) return text;
+      result += token + newLine();
+    } else if (token === '}' || token === ']') {
+      depth -= 1;
+      result += newLine() + token;
+    } else if (token === ',') {
+      result += token + newLine();
+    } else {
+      result += token === ':' ? ': ' : token;
+    }
+  }
+  return result;
 }
 
 /** Sixteen bytes a line, with their place and their letters. */
@@ -145,7 +179,9 @@ function showChildren() {
   setText(find('children-title'), list);
   setText(find('children-summary'), count === 0 ? ''
     : search ? `${number(children.length)} found${hasMore ? ' so far' : ''} among ${number(count)}`
-    : isPart ? `${number(children.length)} of ${number(count)}, newest first` : plural(count, 'child', 'children'));
+    : isPart ? `${number(children.length)} of ${number(count)}` : plural(count, 'child', 'children'));
+  find('children-order').hidden = !isPart;
+  find('children-order').value = childOrder;
   drawLines(list, sorted);
   setHint(find('children-hint'), '');
   find('more-children').hidden = !hasMore;
@@ -187,7 +223,7 @@ async function showMoreChildren() {
   const { children } = shown;
   button.disabled = true;
   try {
-    const node = await ask('/page/node', [['path', shown.list], ['contains', shown.search], ...after]);
+    const node = await ask('/page/node', [['path', shown.list], ['contains', shown.search], ['order', childOrder], ...after]);
     if (requestId !== asked || children !== shown.children) return;
     const first = shown.children.length;
     shown.children = shown.children.concat(node.children);
@@ -205,9 +241,12 @@ async function showMoreChildren() {
 
 async function searchChildren() {
   const [{ list }, search] = [shown, find('children-search').value];
+  const order = find('children-order').value;
   try {
-    const node = await ask('/page/node', { path: list, contains: search });
-    if (list === shown.list && search === find('children-search').value) keepList(list, node, search);
+    const node = await ask('/page/node', { path: list, contains: search, order });
+    if (list !== shown.list || search !== find('children-search').value || order !== find('children-order').value) return;
+    childOrder = order;
+    keepList(list, node, search);
   } catch (error) {
     setHint(find('children-hint'), error.status ? `${error.message}.` : 'The server does not answer. Try again.');
   }
@@ -267,6 +306,7 @@ function startTree() {
   });
   find('more-children').addEventListener('click', showMoreChildren);
   find('children-search').addEventListener('input', searchChildren);
+  find('children-order').addEventListener('change', searchChildren);
   find('download-node').addEventListener('click', downloadData);
   find('reload-node').addEventListener('click', () => reloadNode());
   find('sign-in-form').addEventListener('submit', finishSignIn);
