@@ -10,6 +10,7 @@ mod command_line;
 mod connection;
 mod damage;
 mod data;
+mod data_model;
 mod doctor;
 mod examples;
 mod foresight;
