@@ -2,9 +2,10 @@
 # The checks that run nothing of the product: formatting, lints, documentation, dependencies, the
 # Go source and the shell scripts. A warning is an error.
 #
-#   scripts/check.sh [--quick] [--no-install]
+#   scripts/check.sh [--quick] [--no-advisories] [--no-install]
 #
-# --quick leaves out the documentation, the dependencies and Go.
+# --quick leaves out the documentation, the dependencies and Go. --no-advisories leaves out only the
+# published advisories for the dependencies.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -12,12 +13,14 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib/setup.sh
 
 quick=
+no_advisories=
 for option in "$@"; do
   case "$option" in
     --quick) quick=1 ;;
+    --no-advisories) no_advisories=1 ;;
     --no-install) export ZABKEEPER_NO_INSTALL=1 ;;
     *)
-      echo "Usage: $0 [--quick] [--no-install]" >&2
+      echo "Usage: $0 [--quick] [--no-advisories] [--no-install]" >&2
       exit 2
       ;;
   esac
@@ -54,7 +57,9 @@ if [ -z "$quick" ] && has_linter cargo-deny ensure_cargo_deny "$target"; then
   step "cargo deny"
   cargo deny --locked check --hide-inclusion-graph licenses bans sources
   # The advisories come from the network: without it they cannot be known, with it they count.
-  if cargo deny fetch db; then
+  if [ -n "$no_advisories" ]; then
+    step "cargo deny: the advisories were not asked for"
+  elif cargo deny fetch db; then
     cargo deny --locked check advisories
   else
     step "cargo deny: the advisories could not be fetched, left out"

@@ -18,7 +18,7 @@ jobs:
       # Tests make namespaces, trace processes, keep files in /dev/shm, and leave daemons to be reaped.
       options: --privileged --init --shm-size=6g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # The tests build an earlier release.
           persist-credentials: false

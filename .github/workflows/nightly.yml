@@ -13,21 +13,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [seeds, mutants]
+        # "checks" has the advisories of the dependencies, which CI leaves out.
+        step: [checks, seeds, mutants]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
       image: rust:1.95-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # The check clones this repository.
           persist-credentials: false
       - run: chown -R root:root .
+      - run: rustup component add rustfmt clippy
       - run: scripts/check-release.sh ${{ matrix.step }}
-      - uses: actions/upload-artifact@v4
-        if: failure()
+      - uses: actions/upload-artifact@v6
+        if: always() # A cancelled job needs its log too.
         with:
           name: ${{ matrix.step }}
           path: target/check-release/*/*.log
