@@ -764,6 +764,16 @@ fn the_packages_inherit_no_level_of_the_quick_build() {
     assert_eq!(crates("release"), crates("dist"));
 }
 
+/// With another version the script steps aside, so the build is slower and fails in a path with a blank.
+#[test]
+fn the_script_for_jemalloc_names_the_locked_version() {
+    let script = fs::read_to_string(root().join(".cargo/configure-jemalloc.sh")).unwrap();
+    let version = script.lines().find_map(|line| line.strip_prefix("checked_version=")).unwrap();
+    let lock = fs::read_to_string(root().join("Cargo.lock")).unwrap();
+    let entry = format!("name = \"tikv-jemalloc-sys\"\nversion = \"{version}+");
+    assert!(lock.contains(&entry), "check .cargo/configure-jemalloc.sh with the new version");
+}
+
 /// After a test is renamed, `--quick` would pass without it.
 #[test]
 fn the_quick_tests_exist() {
