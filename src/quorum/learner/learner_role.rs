@@ -208,6 +208,10 @@ impl ServerRole for LearnerRole {
         let membership = self.peer.membership();
         let voters = membership.committed().voting_members();
         let Some(sid) = master_named(name, voters, port) else { return false };
+        if sid == self.leader {
+            log::info!("Already connected to requested learner master sid={sid}");
+            return true;
+        }
         log::info!("An operator makes this observer follow server {sid}");
         self.peer.prescribe_learner_master(sid);
         // The role ends, and the next one begins with that server.

@@ -415,6 +415,8 @@ fn check(voters: &[Target; 3], observer: Target) {
     });
     assert_eq!(await_master(&cluster, &["1", "2"]), first, "the connection has lasted");
     if let Some(admin) = &admin {
+        prescribe(admin, first);
+        cluster.node(4).await_log("Already connected to requested learner master");
         (first, second) = (second, first);
         prescribe(admin, first);
         await_master(&cluster, &[&first.to_string()]);
