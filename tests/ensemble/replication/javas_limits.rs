@@ -2,29 +2,35 @@
 //! names its exception. If one fails with a later release, that exception has lost its reason.
 
 use std::fs;
-use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::time::{Duration, Instant};
 
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::jute::{Input, Jute};
-use zabkeeper::proto::{Code, OpCode, StatPersisted, Zxid};
+use zabkeeper::proto::messages::{AddWatchRequest, CreateRequest, GetDataRequest, SetDataRequest};
+use zabkeeper::proto::multi::{MultiOp, MultiOperationRecord};
+use zabkeeper::proto::{Acl, Code, OpCode, StatPersisted, Zxid};
 use zabkeeper::quorum::links::packet_stream::PacketType;
 
-use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::fake_learner::FakeLearner;
+use crate::harness::fake_voter::{FakeVoter, LOOKING};
 use crate::harness::netns::within;
 use crate::harness::scenarios::{
     create, create_ephemeral, lines, new_members, newest_log, read, reconfigure, send_create,
-    try_create,
+    try_create, with_suffix,
 };
-use crate::support::TIMEOUT;
+use crate::members::packets::{active_config_version, learners_port};
 use crate::support::server::Target::Java;
 use crate::support::tracer::Tracer;
+use crate::support::{TIMEOUT, wait_until};
 
 /// Nobody gives up on a silent server during a test.
 fn patient(voters: usize) -> ClusterSetup {
     ClusterSetup::new(&vec![Java; voters])
         .conf("initLimit=400\nsyncLimit=400\nstandaloneEnabled=false")
+        // A follower tries five times. A winner that listens later would wait for all of `initLimit`.
+        .property("zookeeper.leaderConnectDelayDuringRetryMs=1000")
 }
 
 fn reconfigurable(voters: usize) -> ClusterSetup {
@@ -192,6 +198,202 @@ fn a_leader_whose_disk_is_stuck_stays() {
     // Twice `syncLimit`. A follower that left its leader would close the connection.
     assert!(client.raw().stays_silent(Duration::from_secs(8)).unwrap());
     assert_eq!(cluster.node(1).epoch("acceptedEpoch"), epoch);
+}
+
+/// `sick_candidate_of_java`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_candidate_that_cannot_lead_wins_again_and_again() {
+    let Some(mut cluster) = prepare(&patient(3).conf("initLimit=4")) else { return };
+    let _taken = TcpListener::bind(learners_port(cluster.node(3))).unwrap();
+    cluster.spawn(3);
+    cluster.node(3).await_log("New election");
+    cluster.spawn(1);
+    cluster.spawn(2);
+    let attempts = |cluster: &Cluster| {
+        [1, 2].map(|id| cluster.node(id).log().matches("FOLLOWING - LEADER ELECTION TOOK").count())
+    };
+    let mut before = [0, 0];
+    let stalled = wait_until(ELECTION_TIMEOUT, || {
+        let now = attempts(&cluster);
+        // On a busy machine 3 may miss the 200 ms of an election. Only wins in a row count.
+        if let Some(leader) = cluster.leader() {
+            cluster.node_mut(leader).kill();
+            cluster.spawn(leader);
+            before = now;
+        }
+        now.iter().zip(before).all(|(now, before)| *now >= before + 4).then_some(())
+    });
+    assert!(stalled.is_some(), "{}", cluster.report());
+    cluster.node_mut(3).kill();
+    cluster.await_leader(&[1, 2]);
+}
+
+/// `java::delay_since`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_winner_that_nobody_follows_waits_although_another_leads() {
+    let Some(mut cluster) = prepare(&patient(3).links()) else { return };
+    cluster.cut_quorum_ports_of(3);
+    cluster.spawn(2);
+    cluster.spawn(3);
+    cluster.node(3).await_log("LEADING - LEADER ELECTION TOOK");
+    cluster.spawn(1);
+    create(&mut cluster.node(cluster.await_leader(&[1, 2])).session(), "/served", b"");
+    let looks_again = || (cluster.node(3).log().matches("New election").count() != 1).then_some(());
+    assert_eq!(wait_until(Duration::from_secs(3), looks_again), None);
+}
+
+/// The rule `names-end-of-log`, in `monitor/votes.rs`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_non_voter_is_told_the_vote_of_the_last_election() {
+    let Some(mut cluster) = start(&patient(2)) else { return };
+    let mut client = cluster.node(2).session();
+    create(&mut client, "/logged", b"");
+    cluster.node_mut(1).kill();
+    cluster.node(2).await_log(&format!("proposed zxid={}", client.last_zxid()));
+    let non_voter = FakeVoter::new(9, cluster.node(2).election_port());
+    non_voter.ask(&lines(&cluster, &[1, 2]).replace(',', "\n"));
+    let (state, [candidate, zxid, _, epoch]) =
+        cluster.await_that("the reply", || non_voter.heard().pop());
+    assert_eq!((state, candidate, zxid), (LOOKING, 2, 0));
+    assert_eq!(Some(epoch), cluster.node(2).epoch("currentEpoch"));
+}
+
+/// `JAVA_APPLY_TIME`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_sync_at_a_healthy_leader_misses_writes_that_a_follower_has_answered() {
+    let Some(cluster) = start(&patient(2)) else { return };
+    let mut writer = cluster.node(1).session();
+    let mut reader = cluster.node(2).session();
+    create(&mut writer, "/n", b"");
+    // Their events make the leader apply more slowly than its follower.
+    let mut watchers = Vec::from_iter((0..20).map(|_| cluster.node(2).session()));
+    for watcher in &mut watchers {
+        let xid = watcher
+            .send(OpCode::AddWatch, &AddWatchRequest { path: "/n".into(), mode: 0 })
+            .unwrap();
+        assert_eq!(watcher.receive(xid).unwrap().code(), Some(Code::Ok));
+    }
+    let set = MultiOp::SetData(SetDataRequest { path: "/n".into(), data: None, version: -1 });
+    let multi = MultiOperationRecord { ops: vec![set; 20] };
+    cluster.await_that("a stale read", || {
+        for xid in Vec::from_iter((0..100).map(|_| writer.send(OpCode::Multi, &multi).unwrap())) {
+            writer.receive(xid).unwrap();
+        }
+        let written = writer.get("/n", false).unwrap().1.version;
+        reader.sync("/n").unwrap();
+        (reader.get("/n", false).unwrap().1.version < written).then_some(())
+    });
+}
+
+/// `misplaced_replies` of the workload.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_read_is_answered_after_the_dropped_write_of_a_moved_session() {
+    let Some(cluster) = start(&patient(2)) else { return };
+    create(&mut cluster.node(1).session(), "/large", &vec![0; 500_000]);
+    let get = |path: &str| GetDataRequest { path: path.into(), watch: false };
+    let set = SetDataRequest { path: "/large".into(), data: None, version: -1 };
+    cluster.await_that("a skipped reply", || {
+        let mut old = cluster.node(1).session();
+        let mut new = move_to(&cluster, 2, &old).unwrap();
+        // Unread replies delay the close, so that later ones are queued behind it.
+        for _ in 0..30 {
+            old.send(OpCode::GetData, &get("/large")).unwrap();
+        }
+        let write = old.send(OpCode::SetData, &set).unwrap();
+        let read = old.send(OpCode::GetData, &get("/")).ok()?;
+        new.set("/", None, -1).unwrap();
+        cluster.await_same_zxid(&[1, 2]);
+        let replies = std::iter::from_fn(|| old.raw().read_reply().ok());
+        let answered = Vec::from_iter(replies.map(|reply| reply.header.xid));
+        assert!(!answered.contains(&write));
+        answered.contains(&read).then_some(())
+    });
+}
+
+/// `end_if_members_are_undecided`, and NEWLEADER in `monitor/link.rs`. This is why our servers take
+/// no Java server's word that members are committed.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn members_that_were_never_committed_are_activated_and_spread() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let Some(mut cluster) = start(&reconfigurable(2).observers(&[Java])) else { return };
+    let mut client = cluster.node(2).session();
+    let pending = cluster.await_same_logs(&[1, 2]).next();
+    let has_activated = |cluster: &Cluster, id| {
+        with_suffix(&cluster.node(id).conf_path(), &format!(".dynamic.{:x}", pending.0)).exists()
+    };
+    cluster.node_mut(3).kill();
+    let stuck = Tracer::hold_sync(cluster.node(1).pid().unwrap(), &newest_log(cluster.node(1)));
+    client.send(OpCode::Reconfig, &new_members(&lines(&cluster, &[1, 2, 3]))).unwrap();
+    let next = with_suffix(&cluster.node(1).conf_path(), ".dynamic.next");
+    cluster.await_that("the proposal", || next.exists().then_some(()));
+    cluster.spawn(3);
+    cluster.await_that("3 has activated them", || has_activated(&cluster, 3).then_some(()));
+    assert!(active_config_version(cluster.node(2)) < pending);
+    assert!(!has_activated(&cluster, 1));
+    cluster.node_mut(2).kill();
+    drop(stuck);
+    cluster.await_that("1 has adopted them", || has_activated(&cluster, 1).then_some(()));
+}
+
+/// `has_unlogged_config`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_leader_activates_members_that_are_in_no_log() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let Some(mut cluster) = prepare(&reconfigurable(1)) else { return };
+    cluster.start_all();
+    let mut client = cluster.node(1).session();
+    let logged = cluster.node(1).zxid().unwrap();
+    let crash =
+        Tracer::kill_at(cluster.node(1).pid().unwrap(), "write", &newest_log(cluster.node(1)));
+    client.reconfigure(&new_members(&lines(&cluster, &[1]))).unwrap_err();
+    drop(crash);
+    cluster.node_mut(1).kill();
+    cluster.start_node(1);
+    cluster.node(1).await_log(&format!("proposed zxid={logged}"));
+    assert_eq!(active_config_version(cluster.node(1)), logged.next());
+}
+
+/// The mismatches that `check_at_rest` allows beside Java-like servers.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_leader_predicts_a_wrong_digest() {
+    let Some(mut cluster) = prepare(&patient(1)) else { return };
+    cluster.start_all();
+    let mut client = cluster.node(1).session();
+    assert_eq!(cluster.node(1).metric("digest_mismatches_count").unwrap(), "0");
+    let container =
+        CreateRequest { path: "/c".into(), data: None, acl: Acl::open_unsafe(), flags: 4 };
+    let xid = client.send(OpCode::Create, &container).unwrap();
+    assert_eq!(client.receive(xid).unwrap().code(), Some(Code::Ok));
+    assert_eq!(cluster.node(1).metric("digest_mismatches_count").unwrap(), "1");
+}
+
+/// The bound on a dead client's lock, in `scenarios/sessions.rs`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_new_leader_restarts_the_timeout_of_a_dead_client() {
+    let Some(mut cluster) = start(&patient(2)) else { return };
+    let client = cluster.node(1).client(5000);
+    cluster.node_mut(2).kill();
+    // These timeouts double from 200 ms, so five outlast the session.
+    let line = "Notification time out";
+    await_log_count(&cluster, 1, line, cluster.node(1).log().matches(line).count() + 5);
+    let begun = Instant::now();
+    cluster.spawn(2);
+    let leader = cluster.await_leader(&[1, 2]);
+    cluster.node(leader).await_log(&format!("Expiring session {}", client.session_id()));
+    assert!(begun.elapsed() >= Duration::from_secs(5));
 }
 
 /// `lacked_own_name`.
