@@ -37,3 +37,9 @@ fn voters_answer_as_java_does_with_each_chain() {
 fn observers_and_read_only_servers_answer_as_java_does_with_each_chain() {
     check("--role observer,read-only", 8 * 3000);
 }
+
+#[test]
+#[ignore = "a slow variant: scripts/test.sh --all"]
+fn each_role_answers_as_java_does_with_the_default_failover() {
+    check("--failover fast --chain upgrades", 4 * 3000);
+}

@@ -12,7 +12,7 @@ pub struct SidesArgs {
     /// Before it `tls=FILE,` means TLS, with a PEM file that has trusted certificates, and the key
     /// of a server to start; `mtls=FILE,` also shows that certificate to the server. `sasl=FILE,`
     /// logs in by a login configuration (JAAS) with the sections Client and Server.
-    /// `ROLE[+CHAIN],` at the very start puts the server into an ensemble, as `roles` does.
+    /// `ROLE[+CHAIN][+fast],` at the very start puts the server into an ensemble, as `roles` does.
     #[arg(long, default_value = "java")]
     pub left: SideSpec,
     /// Server to compare with it, in the same form; plain zabkeeper is this program.

@@ -36,11 +36,23 @@ pub enum Chain {
     ObserverMaster,
 }
 
-/// Written as `follower` or `follower+upgrades`.
+/// The failover of zabkeeper's members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Failover {
+    /// failover=java
+    Java,
+    /// A server's default, with which each move of a session takes a zxid
+    Fast,
+}
+
+const FAST_SUFFIX: &str = "+fast";
+
+/// Written as `follower`, `follower+upgrades` or `follower+upgrades+fast`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Placement {
     pub role: Role,
     pub chain: Chain,
+    pub failover: Failover,
 }
 
 /// A server with the rest of its ensemble. Dropping it ends all of them.
@@ -53,16 +65,20 @@ pub struct Placed {
 }
 
 impl Placement {
-    /// Splits `ROLE[+CHAIN],` off the start of a side.
+    /// Splits `ROLE[+CHAIN][+fast],` off the start of a side.
     pub(super) fn take(text: &str) -> Result<(Option<Placement>, &str), String> {
         let Some((first, rest)) = text.split_once(',') else { return Ok((None, text)) };
+        let lowercase = first.to_ascii_lowercase();
+        let failover =
+            if lowercase.ends_with(FAST_SUFFIX) { Failover::Fast } else { Failover::Java };
+        let first = lowercase.strip_suffix(FAST_SUFFIX).unwrap_or(first);
         let (role, chain) = first.split_once('+').unwrap_or((first, "default"));
         let Ok(role) = Role::from_str(role, true) else { return Ok((None, text)) };
         let chain = Chain::from_str(chain, true).map_err(|_| {
             let names = Vec::from_iter(Chain::value_variants().iter().map(name));
             format!("{chain}: not one of {}", names.join(", "))
         })?;
-        Ok((Some(Placement { role, chain }), rest))
+        Ok((Some(Placement { role, chain, failover }), rest))
     }
 
     /// Whether the chain's options make a difference in this role.
@@ -117,8 +133,10 @@ impl Placement {
             Ok::<_, LaunchError>(number)
         };
         let mut setup = setup.clone();
-        // The quick failover spends a zxid on each move of a session, which all later answers show.
-        setup.conf.extend(["initLimit=60", "syncLimit=40", "failover=java"].map(String::from));
+        setup.conf.extend(["initLimit=60", "syncLimit=40"].map(String::from));
+        if self.failover == Failover::Java {
+            setup.conf.push("failover=java".into());
+        }
         for (mode, id) in modes.iter().zip(1..) {
             let kind = if *mode == "observer" { "observer" } else { "participant" };
             setup.conf.push(format!(
@@ -160,10 +178,14 @@ impl Placed {
 
 impl fmt::Display for Placement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.chain {
-            Chain::Default => f.write_str(&name(&self.role)),
-            chain => write!(f, "{}+{}", name(&self.role), name(&chain)),
+        f.write_str(&name(&self.role))?;
+        if self.chain != Chain::Default {
+            write!(f, "+{}", name(&self.chain))?;
         }
+        if self.failover == Failover::Fast {
+            f.write_str(FAST_SUFFIX)?;
+        }
+        Ok(())
     }
 }
 

@@ -174,6 +174,8 @@ mod tests {
             "zabkeeper:target/x",
             "tls=a.pem,java",
             "read-only,java",
+            "leader+fast,zabkeeper",
+            "observer+upgrades+fast,zabkeeper",
             "follower+upgrades,tls=a.pem,java",
             "mtls=a=b.pem,sasl=jaas.conf,127.0.0.1:2181",
         ] {

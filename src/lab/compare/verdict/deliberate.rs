@@ -55,6 +55,9 @@ pub struct StepAnswers<'a> {
     pub entries: &'a [&'a Entry],
 }
 
+/// The path of the sync with which `compare roles` awaits the move of a session.
+pub const MOVE_SYNC_PATH: &str = "/after-a-move";
+
 const DEVIATIONS: &str = "docs/reference/differences.md";
 
 /// Documented, without a scenario.
@@ -82,6 +85,14 @@ pub const TABLE: &[Deliberate] = &[
         skews_zxids: true,
         matches: undecodable_write,
         ..SHOWN
+    },
+    Deliberate {
+        id: "move-takes-a-zxid",
+        reason: "Unless it has failover=java, a zabkeeper leader logs each reconnection of a global \
+                 session as a transaction, so all later zxids are one higher than Java's.",
+        skews_zxids: true,
+        matches: logged_move,
+        ..UNSHOWN
     },
     Deliberate {
         id: "create-session-by-a-client",
@@ -424,6 +435,12 @@ fn undecodable_write(case: &Case<'_>) -> bool {
     is_write && is_one_zxid_later(case)
 }
 
+/// Both have answered the sync after a reconnection, and zabkeeper has used one zxid more.
+fn logged_move(case: &Case<'_>) -> bool {
+    let Some(Request::Sync(sync)) = case.request() else { return false };
+    sync.path.as_deref() == Some(MOVE_SYNC_PATH) && is_one_zxid_later_with(case, Code::Ok)
+}
+
 /// Java has answered fewer operations than the multi has.
 fn half_decoded_multi(case: &Case<'_>) -> bool {
     let Some(Ok(java)) = case.java.reply().map(Reply::decode::<MultiResponse>) else {
@@ -441,8 +458,11 @@ fn half_decoded_multi(case: &Case<'_>) -> bool {
 
 /// Both could not decode it, and zabkeeper used another zxid.
 fn is_one_zxid_later(case: &Case<'_>) -> bool {
+    is_one_zxid_later_with(case, Code::MarshallingError)
+}
+
+fn is_one_zxid_later_with(case: &Case<'_>, code: Code) -> bool {
     let (Some(java), Some(here)) = (case.java.reply(), case.here.reply()) else { return false };
-    let code = Code::MarshallingError;
     (java.code(), here.code()) == (Some(code), Some(code))
         && java.header.xid == here.header.xid
         && java.body == here.body
@@ -604,7 +624,7 @@ fn own_metrics(case: &Case<'_>) -> bool {
         texts.flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
     };
     let (java, mut here) = (lines(&case.java), lines(&case.here));
-    here.retain(|line| !crate::metrics::is_unknown_to_java(line));
+    here.retain(|line| java.contains(line) || !crate::metrics::is_unknown_to_java(line));
     java == here
 }
 
