@@ -204,8 +204,9 @@ impl PrepSessions for Sessions {
     fn check_global_session(&self, session: SessionId, owner: Owner) -> Result<(), Code> {
         self.check_session(session, owner)
     }
-    fn track_session(&self, session: SessionId, _: i32, _: Owner) {
+    fn track_session(&self, session: SessionId, _: i32, _: Owner) -> Result<(), Code> {
         self.closing.borrow_mut().remove(&session);
+        Ok(())
     }
     fn set_session_closing(&self, session: SessionId) {
         self.closing.borrow_mut().insert(session);

@@ -320,7 +320,9 @@ mod tests {
         fn check_global_session(&self, _: SessionId, _: Owner) -> Result<(), Code> {
             Err(Code::SessionExpired)
         }
-        fn track_session(&self, _: SessionId, _: i32, _: Owner) {}
+        fn track_session(&self, _: SessionId, _: i32, _: Owner) -> Result<(), Code> {
+            Ok(())
+        }
         fn set_session_closing(&self, _: SessionId) {}
     }
 

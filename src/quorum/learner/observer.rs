@@ -47,12 +47,13 @@ fn find_learner_master(peer: &QuorumPeer) -> Option<QuorumServer> {
             addr: at_port(server.addr.all_addresses(), port),
             ..server.clone()
         });
-        match &follower {
-            Some(master) => {
-                log::info!("Observing new leader sid={} addr={}", master.id, master.addr);
-            }
-            None => log::info!("No follower serves observers at port {port}: observing the leader"),
+        if follower.is_none() {
+            log::info!("No follower serves observers at port {port}: observing the leader");
         }
+    }
+    let leader = voters.get(&peer.state().current_vote().id);
+    if let Some(master) = follower.as_ref().or(leader) {
+        log::info!("Observing new leader sid={} addr={}", master.id, master.addr);
     }
     if waits {
         // The random delay spreads the reconnects of all observers.

@@ -63,8 +63,13 @@ impl Answering {
     /// clock.
     pub fn applied(&mut self, server: &ZooKeeperServer, time_ms: i64) {
         let wall_ms = self.now_ms().0.saturating_add(self.wall_offset_ms);
-        let propagation_ms = wall_ms.saturating_sub(time_ms).max(0);
-        if let Some((earlier_ms, times)) = self.propagation_ms.add(propagation_ms) {
+        let propagation_ms = wall_ms.saturating_sub(time_ms);
+        // Java takes no sample if the leader's clock is ahead. Our time is derived from two rounded
+        // clocks, so it may be a millisecond early.
+        if propagation_ms < -1 {
+            return;
+        }
+        if let Some((earlier_ms, times)) = self.propagation_ms.add(propagation_ms.max(0)) {
             server.metrics().propagation_latency.add_times(earlier_ms, times);
         }
     }
@@ -119,7 +124,7 @@ pub fn send(
         server.stats().update_client_response_size(i32::try_from(size).unwrap_or(i32::MAX));
         answering.write_answered(server, request.created_ms, size);
     } else {
-        count_response(server, size);
+        count_response(server, &request.body, size);
         server.stats().update_latency(request.created_ms, now_ms, false);
     }
     server.slow_requests().answered(&Answered {
@@ -207,7 +212,7 @@ pub fn answer_read(
     let size = cnxn.send_reply(reply, answer.code, &body);
     let bytes = (request.body.path().map_or(0, str::len), size);
     metering::answered(server, cnxn, (request.xid, request.body), bytes, now_ms);
-    count_response(server, size);
+    count_response(server, request.body, size);
     server.stats().update_latency(request.created_ms, now_ms, false);
     server.slow_requests().answered(&Answered {
         cnxn,
@@ -282,8 +287,11 @@ pub fn set_watches_ahead(
     Some(end)
 }
 
-fn count_response(server: &ZooKeeperServer, size: usize) {
-    server.metrics().response_bytes.add(size as i64);
+fn count_response(server: &ZooKeeperServer, request: &RequestBody, size: usize) {
+    // Compat: `FinalRequestProcessor.processRequest` returns from a ping before it counts.
+    if !matches!(request, RequestBody::Ping) {
+        server.metrics().response_bytes.add(size as i64);
+    }
     server.stats().update_client_response_size(i32::try_from(size).unwrap_or(i32::MAX));
     server.stats().increment_packets_sent();
 }

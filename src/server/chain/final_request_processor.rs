@@ -289,19 +289,30 @@ fn process(
         cnxn.close_after_flush();
         return;
     }
+    let admission = server.intake().admission();
+    if !is_close
+        && admission.is_stale_since(cnxn.gate(), request.created_ms, cnxn.session_timeout_ms())
+    {
+        // Compat: Java counts no request that has failed before this stage.
+        let replies = request.count() - u32::from(failure.is_some());
+        server.metrics().stale_replies.add(replies.into());
+    }
     if request.outcome.is_throttled {
         send(server, tree, answering, request, cnxn, Code::ThrottledOp, &ReplyBody::default());
     } else if let (RequestBody::CreateSession { .. }, Some(session)) =
         (&request.body, &request.session)
     {
         let now_ms = time::elapsed_ms();
-        server.stats().update_latency(request.created_ms, now_ms, true);
+        server.stats().update_latency(request.created_ms, now_ms, result.is_some());
         // The reply is a connect response, but `cons` shows it as the first operation.
         let zxid = tree.last_processed_zxid();
         let op = last_op(&request.body);
         cnxn.outbox().lock().stats.responded(request.cxid, zxid, op, request.created_ms, now_ms);
         count_operation(server, &request.body);
-        connect::send_connect_response(server, cnxn, Some(session));
+        connect::send_connect_response(server, cnxn, failure.is_none().then_some(session));
+        if failure.is_some() {
+            cnxn.close_after_flush();
+        }
     } else if let Some((txn, result)) = &result {
         if let (Some(path_stats), None) = (server.path_stats(), failure)
             && let (Some(op), Some(path)) = (request.body.op_code(), result.path)

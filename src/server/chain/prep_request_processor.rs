@@ -139,7 +139,7 @@ fn prepare_batch(
                 error: request.outcome.error,
             },
         );
-        if let Some(started_ms) = close_started_ms {
+        if let Some(started_ms) = close_started_ms.filter(|_| prepared.txn.is_some()) {
             metrics.close_session_prep_time.add(time::elapsed_ms() - started_ms);
         }
         // A refused multi is an error, but all operations up to the failing one took time.

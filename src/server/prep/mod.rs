@@ -110,7 +110,8 @@ pub trait PrepSessions {
     /// `SessionTracker.checkGlobalSession`: `SessionExpired` or `SessionMoved`.
     fn check_global_session(&self, session: SessionId, owner: Owner) -> Result<(), Code>;
     /// `SessionTracker.trackSession`, `setOwner`: makes the session usable, through `owner`.
-    fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner);
+    /// `SessionExpired` if it is closing.
+    fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner) -> Result<(), Code>;
     /// See [`SessionTracker::move_session`].
     fn move_session(&self, session: SessionId, zxid: Zxid) -> Result<(), Code>;
     /// `SessionTracker.setSessionClosing`: makes its further requests fail.
@@ -146,12 +147,13 @@ impl PrepSessions for TrackedSessions<'_> {
     fn check_global_session(&self, session: SessionId, owner: Owner) -> Result<(), Code> {
         self.tracker.check_global_session(session, owner)
     }
-    fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner) {
+    fn track_session(&self, session: SessionId, timeout_ms: i32, owner: Owner) -> Result<(), Code> {
         self.valid.set(None);
         self.tracker.track_session(session, timeout_ms);
-        if owner != Owner::Unclaimed {
-            // If it is closing, its owner no longer matters.
-            let _ = self.tracker.set_owner(session, owner);
+        if owner == Owner::Unclaimed {
+            self.tracker.check_session(session, owner)
+        } else {
+            self.tracker.set_owner(session, owner)
         }
     }
     fn move_session(&self, session: SessionId, zxid: Zxid) -> Result<(), Code> {
@@ -342,17 +344,8 @@ pub fn prepare(context: &mut PrepContext<'_>, request: &PrepRequest<'_>) -> Prep
             (txn, digest, error)
         }
         Err(code) => {
+            preparation.note_refusal(code, "");
             context.changes.rollback();
-            // Logs only codes above APIERROR, as Java does: a correct client never gets them.
-            if code.as_i32() > -100 {
-                context.state.notes.add_of_client(&USER_ERRORS, context.elapsed_ms, Level::Info, || {
-                    format!(
-                        "Got user-level KeeperException when processing sessionid:{} cxid:{:#x} \
-                         zxid:{zxid} Error:{code}",
-                        request.session, request.cxid
-                    )
-                });
-            }
             (Txn::Error(ErrorTxn { err: code.as_i32() }), None, Some(code))
         }
     };
@@ -390,7 +383,7 @@ impl Preparation<'_, '_, '_> {
             RequestBody::SetAcl(request) => self.set_acl(request),
             RequestBody::Reconfig(request) => self.reconfig(request),
             RequestBody::Multi(request) => self.multi(request),
-            RequestBody::CreateSession { timeout_ms } => Ok(self.create_session(*timeout_ms)),
+            RequestBody::CreateSession { timeout_ms } => self.create_session(*timeout_ms),
             RequestBody::CloseSession => Ok(self.close_session()),
             RequestBody::MoveSession => Err(self.move_session()),
             RequestBody::Restore(request) => self.restore(request),
@@ -404,6 +397,21 @@ impl Preparation<'_, '_, '_> {
             // These are not writes, and do not get here.
             reads!(RequestBody) | RequestBody::Unknown(_) => Err(Code::MarshallingError),
         }
+    }
+
+    /// Logs only codes above APIERROR, as Java does: a correct client never gets them.
+    fn note_refusal(&mut self, code: Code, consequence: &str) {
+        if code.as_i32() <= -100 {
+            return;
+        }
+        let TxnHeader { client_id, cxid, zxid, .. } = self.header;
+        let now_ms = self.context.elapsed_ms;
+        self.context.state.notes.add_of_client(&USER_ERRORS, now_ms, Level::Info, || {
+            format!(
+                "Got user-level KeeperException when processing sessionid:{client_id} cxid:{cxid:#x} \
+                 zxid:{zxid}{consequence} Error:{code}"
+            )
+        });
     }
 
     /// Whether other servers, and this one after a restart, can read the transaction.

@@ -47,6 +47,7 @@ impl Preparation<'_, '_, '_> {
                     if code == Code::MarshallingError {
                         return Err(code);
                     }
+                    self.note_refusal(code, " aborting remaining multi ops.");
                     failed = true;
                     txns.push(error(code));
                 }

@@ -18,9 +18,9 @@ struct Siblings<'p> {
 }
 
 impl Preparation<'_, '_, '_> {
-    pub(super) fn create_session(&mut self, timeout_ms: i32) -> Txn {
-        self.context.sessions.track_session(self.header.client_id, timeout_ms, self.owner);
-        Txn::CreateSession(CreateSessionTxn { timeout_ms })
+    pub(super) fn create_session(&mut self, timeout_ms: i32) -> Result<Txn, Code> {
+        self.context.sessions.track_session(self.header.client_id, timeout_ms, self.owner)?;
+        Ok(Txn::CreateSession(CreateSessionTxn { timeout_ms }))
     }
 
     /// The code of the error transaction that records the move.

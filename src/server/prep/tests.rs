@@ -61,8 +61,9 @@ impl PrepSessions for Sessions {
             Ok(())
         }
     }
-    fn track_session(&self, session: SessionId, _: i32, _: Owner) {
+    fn track_session(&self, session: SessionId, _: i32, _: Owner) -> Result<(), Code> {
         self.unknown.borrow_mut().remove(&session);
+        Ok(())
     }
     fn set_session_closing(&self, session: SessionId) {
         self.closing.borrow_mut().insert(session);

@@ -611,14 +611,22 @@ impl Admission {
 
     /// `Request.isStale`.
     fn is_stale(&self, gate: &CnxnGate, arrival: &Arrival) -> bool {
-        if arrival.op == Some(OpCode::CloseSession) {
-            return false;
-        }
+        arrival.op != Some(OpCode::CloseSession)
+            && self.is_stale_since(gate, arrival.created_ms, arrival.session_timeout_ms)
+    }
+
+    /// `Request.isStale` for a request that was read at `created_ms`, and is no closeSession.
+    pub fn is_stale_since(
+        &self,
+        gate: &CnxnGate,
+        created_ms: ElapsedMs,
+        session_timeout_ms: i32,
+    ) -> bool {
         if self.live.stale_connection_check.is_on() && gate.is_closed() {
             return true;
         }
         self.live.stale_latency_check.is_on()
-            && time::elapsed_ms() - arrival.created_ms > i64::from(arrival.session_timeout_ms)
+            && time::elapsed_ms() - created_ms > i64::from(session_timeout_ms)
     }
 
     /// `RequestThrottler.shouldThrottleOp`.

@@ -1,16 +1,21 @@
-//! Small steps of `Leader`, `Follower` and their request processors that only metrics show. Each
+//! Small steps of `Leader`, the learners and the request processors that no scenario shows. Each
 //! story runs on Java's server too.
 
 use std::time::{Duration, Instant};
 
-use zabkeeper::proto::{Acl, Code, CreateMode, TxnLogEntry, Zxid};
+use zabkeeper::jute::OutputExt;
+use zabkeeper::proto::messages::DeleteRequest;
+use zabkeeper::proto::multi::MultiOp;
+use zabkeeper::proto::txn::ErrorTxn;
+use zabkeeper::proto::{Acl, Code, CreateMode, OpCode, Txn, TxnLogEntry, Zxid};
 use zabkeeper::quorum::links::packet_stream::PacketType;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::fake_leader::entry;
-use crate::harness::scenarios::{lines, new_members};
-use crate::members::packets::FollowerOfFakeLeader;
-use crate::support::server::Target::Java;
+use crate::harness::fake_learner::FakeLearner;
+use crate::harness::scenarios::{lines, new_members, send_create};
+use crate::members::packets::{FollowerOfFakeLeader, learners_port};
+use crate::support::server::Target::{self, Java};
 use crate::support::server::targets;
 
 fn metric(cluster: &Cluster, id: usize, name: &str) -> u128 {
@@ -48,7 +53,12 @@ fn a_proposal_from_a_clock_that_is_ahead_has_no_latency() {
         }
         let cluster = &follower.cluster;
         cluster.await_that("the commits", || cluster.node(1).zxid().filter(|it| it.counter() == 2));
-        for name in ["cnt_proposal_latency", "cnt_commit_propagation_latency"] {
+        cluster.await_that("the sample", || {
+            (metric(cluster, 1, "max_propagation_latency") > 0).then_some(())
+        });
+        for name in
+            ["cnt_proposal_latency", "cnt_commit_propagation_latency", "cnt_propagation_latency"]
+        {
             assert_eq!(metric(cluster, 1, name), 1, "{target:?}: {name}");
         }
     }
@@ -88,5 +98,108 @@ fn only_javas_learner_upgrades_a_session_for_an_ephemeral_that_it_refuses_eagerl
                 "{target:?} {id}"
             );
         }
+    }
+}
+
+fn single_voter(target: Target, conf: &str) -> Cluster {
+    Cluster::start(&ClusterSetup::new(&[target]).conf("standaloneEnabled=false").conf(conf))
+}
+
+/// Server 2 leads, and goes on while 1 is paused.
+fn patient_pair(target: Target) -> Cluster {
+    Cluster::start(&ClusterSetup::new(&[target; 2]).conf("syncLimit=400\nfailover=java"))
+}
+
+#[test]
+fn a_local_session_counts_as_no_write() {
+    for target in targets() {
+        let cluster = single_voter(*target, "localSessionsEnabled=true");
+        cluster.node(1).session().close().unwrap();
+        let counts = ["cnt_updatelatency", "cnt_close_session_prep_time"]
+            .map(|name| metric(&cluster, 1, name));
+        assert_eq!(counts, [0, 0], "{target:?}");
+    }
+}
+
+#[test]
+fn the_bytes_of_responses_leave_out_pings() {
+    for target in targets() {
+        let cluster = single_voter(*target, "");
+        let mut client = cluster.node(1).session();
+        for _ in 0..2 {
+            client.raw().send_ping().unwrap();
+            client.raw().read_reply().unwrap();
+        }
+        assert_eq!(metric(&cluster, 1, "response_bytes"), 0, "{target:?}");
+        client.get("/", false).unwrap();
+        cluster
+            .await_that("the read", || (metric(&cluster, 1, "response_bytes") > 0).then_some(()));
+    }
+}
+
+#[test]
+fn a_reply_to_a_client_that_has_left_is_stale() {
+    for target in targets() {
+        let cluster = patient_pair(*target);
+        let await_metric = |name, value| {
+            cluster.await_that(name, || (metric(&cluster, 2, name) == value).then_some(()));
+        };
+        let mut client = cluster.node(2).session();
+        cluster.node(1).pause();
+        send_create(&mut client, "/late");
+        await_metric("proposal_count", 2);
+        drop(client);
+        // That of `mntr` remains.
+        await_metric("num_alive_connections", 1);
+        assert_eq!(metric(&cluster, 2, "stale_replies"), 0);
+        cluster.node(1).resume();
+        await_metric("stale_replies", 1);
+    }
+}
+
+/// Java's learners forward a client's createSession.
+#[test]
+fn a_closing_session_is_not_created_again() {
+    for target in targets() {
+        let cluster = patient_pair(*target);
+        let _client = cluster.node(2).session();
+        let last = cluster.await_same_zxid(&[1, 2]);
+        let port = learners_port(cluster.node(2));
+        let mut learner = FakeLearner::connect(port, PacketType::FollowerInfo, 3, last).follow();
+        cluster.node(1).pause();
+        let [_, _, again] = [OpCode::CreateSession, OpCode::CloseSession, OpCode::CreateSession]
+            .map(|op| {
+                let mut request = Vec::new();
+                request.put_i64(7);
+                request.put_i32(0);
+                request.put_i32(op.as_i32());
+                request.put_i32(100_000);
+                learner.send(PacketType::Request, Zxid::NONE, Some(&request));
+                TxnLogEntry::decode_shared(learner.next(PacketType::Proposal).data.unwrap())
+                    .unwrap()
+            });
+        assert_eq!(
+            again.txn,
+            Txn::Error(ErrorTxn { err: Code::SessionExpired.as_i32() }),
+            "{target:?}"
+        );
+    }
+}
+
+#[test]
+fn a_multi_with_bad_arguments_is_logged() {
+    for target in targets() {
+        let cluster = single_voter(*target, "");
+        let delete = MultiOp::Delete(DeleteRequest { path: "/zookeeper".into(), version: -1 });
+        cluster.node(1).session().multi(vec![delete]).unwrap();
+        cluster.node(1).await_log("aborting remaining multi ops");
+    }
+}
+
+#[test]
+fn an_observer_logs_whom_it_observes() {
+    for target in targets() {
+        let cluster = Cluster::start(&ClusterSetup::new(&[*target; 2]).observers(&[*target]));
+        cluster.node(3).await_log("Observing new leader sid=2 addr=");
     }
 }
