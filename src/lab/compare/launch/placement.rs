@@ -153,6 +153,8 @@ impl Placement {
         }
         if self.role == Role::ReadOnly {
             setup.properties.push("readonlymode.enabled=true".into());
+            // Java counts each refused write as outstanding for ever, and then throttles its clients.
+            setup.properties.push("zookeeper.globalOutstandingLimit=1000000".into());
         }
         match self.chain {
             Chain::Default | Chain::LocalSessions => {}
