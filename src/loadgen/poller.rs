@@ -1,19 +1,22 @@
-//! epoll for links: reports which sockets can be read or written.
+//! The generator's use of [`poller`]: links have indexes, every sleep is short, and the events are
+//! copied, so that a loop may change the set while it handles them.
 
 use std::io;
-use std::mem::MaybeUninit;
 use std::net::TcpStream;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::AsFd;
+use std::time::Duration;
 
-use rustix::event::{Timespec, epoll};
+use crate::common::os::poller::{self, EventBuffer, Interest};
 
 /// The longest sleep. Everything that no socket reports is noticed this late at most.
 pub const SLEEP_NANOS_MAX: u64 = 100_000_000;
+/// The number of sockets that one wait reports.
+const READY_MAX: usize = 256;
 
 /// A set of sockets, each with a number.
 pub struct Poller {
-    epoll: OwnedFd,
-    events: Box<[MaybeUninit<epoll::Event>; 256]>,
+    sockets: poller::Poller,
+    buffer: Box<EventBuffer<READY_MAX>>,
 }
 
 /// A ready socket.
@@ -30,54 +33,42 @@ pub struct Ready {
 impl Poller {
     /// An empty set.
     pub fn new() -> io::Result<Poller> {
-        let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
-        Ok(Poller { epoll, events: Box::new([MaybeUninit::uninit(); 256]) })
+        Ok(Poller { sockets: poller::Poller::new()?, buffer: Box::default() })
     }
 
     /// Adds a socket.
     pub fn add(&self, socket: &impl AsFd, index: usize, write: bool) -> io::Result<()> {
-        Ok(epoll::add(&self.epoll, socket, epoll::EventData::new_u64(index as u64), flags(write))?)
+        self.sockets.add(socket, index as u64, interest(write))
     }
 
     /// Changes whether to wait until the socket is writable.
     pub fn modify(&self, stream: &TcpStream, index: usize, write: bool) -> io::Result<()> {
-        let data = epoll::EventData::new_u64(index as u64);
-        Ok(epoll::modify(&self.epoll, stream, data, flags(write))?)
+        self.sockets.modify(stream, index as u64, interest(write))
     }
 
     /// Removes a socket, if it is in the set.
     pub fn remove(&self, stream: &TcpStream) {
-        let _ = epoll::delete(&self.epoll, stream);
+        self.sockets.remove(stream);
     }
 
     /// Waits up to `nanos` (at most [`SLEEP_NANOS_MAX`]) for sockets to become ready.
     pub fn wait(&mut self, nanos: u64) -> io::Result<impl Iterator<Item = Ready> + use<>> {
-        let timeout = Timespec { tv_sec: 0, tv_nsec: nanos.min(SLEEP_NANOS_MAX) as _ };
-        let mut ready = [Ready { index: 0, read: false, write: false }; 256];
+        let timeout = Duration::from_nanos(nanos.min(SLEEP_NANOS_MAX));
+        let mut ready = [Ready { index: 0, read: false, write: false }; READY_MAX];
         let mut count = 0;
-        match epoll::wait(&self.epoll, &mut self.events[..], Some(&timeout)) {
-            Ok((events, _)) => {
-                for (slot, event) in ready.iter_mut().zip(events) {
-                    let (flags, data) = (event.flags, event.data);
-                    *slot = Ready {
-                        index: data.u64() as usize,
-                        read: flags.intersects(
-                            epoll::EventFlags::IN | epoll::EventFlags::HUP | epoll::EventFlags::ERR,
-                        ),
-                        write: flags.contains(epoll::EventFlags::OUT),
-                    };
-                    count += 1;
-                }
-            }
-            Err(rustix::io::Errno::INTR) => {}
-            Err(error) => return Err(error.into()),
+        let events = self.sockets.wait(&mut self.buffer, Some(timeout))?;
+        for (slot, event) in ready.iter_mut().zip(events) {
+            *slot = Ready {
+                index: event.token as usize,
+                read: event.is_readable,
+                write: event.is_writable,
+            };
+            count += 1;
         }
         Ok(ready.into_iter().take(count))
     }
 }
 
-fn flags(write: bool) -> epoll::EventFlags {
-    let mut flags = epoll::EventFlags::IN;
-    flags.set(epoll::EventFlags::OUT, write);
-    flags
+fn interest(write: bool) -> Interest {
+    if write { Interest::ReadOrWrite } else { Interest::Read }
 }

@@ -1,22 +1,18 @@
 //! `ParkedCnxns`: connections that have no thread, because their clients are silent or on the fast
 //! path.
 //!
-//! The kernel reports a connection as long as there is something to read (epoll, level-triggered).
+//! The poller reports a connection as long as there is something to read.
 //! So bytes that arrive while a thread parks the connection are not missed.
 
 use std::io;
-use std::mem::MaybeUninit;
-use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::time::Duration;
-
-use rustix::event::Timespec;
-use rustix::event::epoll::{self, EventData, EventFlags};
-use rustix::io::Errno;
 
 use super::idleness::{Busy, IdleLimits, Pace};
 use super::open_cnxn::OpenCnxn;
 use crate::common::hashing::FastMap;
 use crate::common::millis::ElapsedMs;
+use crate::common::os::poller::{EventBuffer, Interest, Poller};
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
@@ -63,7 +59,7 @@ impl ParkedCnxn {
 
 /// The set. Any thread may add connections; one thread waits for them.
 pub(super) struct ParkedCnxns {
-    epoll: OwnedFd,
+    poller: Poller,
     end: StopSignal,
     /// By descriptor. The connections that the waiting thread is handling are missing. `None`
     /// after the end.
@@ -73,11 +69,11 @@ pub(super) struct ParkedCnxns {
 impl ParkedCnxns {
     /// An empty set.
     pub(super) fn new() -> io::Result<ParkedCnxns> {
-        let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
+        let poller = Poller::new()?;
         let end = StopSignal::default();
-        epoll::add(&epoll, end.descriptor()?, EventData::new_u64(END), EventFlags::IN)?;
+        poller.add(end.descriptor()?, END, Interest::Read)?;
         let cnxns = Mutex::new(Rank::Leaf, Some(FastMap::default()));
-        Ok(ParkedCnxns { epoll, end, cnxns })
+        Ok(ParkedCnxns { poller, end, cnxns })
     }
 
     /// Parks a connection; `busy` if its client is on the fast path. Gives it back if that is not
@@ -95,9 +91,7 @@ impl ParkedCnxns {
         if let Err(parked) = self.insert(parked) {
             return Err(parked.open);
         }
-        let flags = EventFlags::IN | EventFlags::RDHUP;
-        let Err(error) = epoll::add(&self.epoll, cnxn.wire(), EventData::new_u64(fd as u64), flags)
-        else {
+        let Err(error) = self.poller.add(cnxn.wire(), fd as u64, Interest::ReadOrHangUp) else {
             return Ok(());
         };
         log::debug!("A connection keeps its thread: {error}");
@@ -119,11 +113,9 @@ impl ParkedCnxns {
     /// Waits until some connections have something to read, or have ended, or until the timeout.
     /// Takes them out of the set; the kernel goes on watching them. Returns false after the end.
     pub(super) fn wait(&self, ready: &mut Vec<ParkedCnxn>, timeout: Option<Duration>) -> bool {
-        let mut events = [MaybeUninit::uninit(); READY_MAX];
-        let timeout = timeout.and_then(|timeout| Timespec::try_from(timeout).ok());
-        let events = match epoll::wait(&self.epoll, &mut events, timeout.as_ref()) {
-            Ok((events, _)) => events,
-            Err(Errno::INTR) => return true,
+        let mut buffer = EventBuffer::<READY_MAX>::default();
+        let events = match self.poller.wait(&mut buffer, timeout) {
+            Ok(events) => events,
             Err(error) => {
                 log::error!("Cannot wait for parked connections: {error}");
                 return false;
@@ -132,8 +124,7 @@ impl ParkedCnxns {
         let mut cnxns = self.cnxns.lock();
         let Some(cnxns) = cnxns.as_mut() else { return false };
         for event in events {
-            let data = event.data; // The event is packed.
-            let fd = RawFd::try_from(data.u64());
+            let fd = RawFd::try_from(event.token);
             ready.extend(fd.ok().and_then(|fd| cnxns.remove(&fd)));
         }
         true
@@ -153,8 +144,7 @@ impl ParkedCnxns {
     /// Stops watching a connection that [`ParkedCnxns::wait`] has returned.
     pub(super) fn stop_watching(&self, parked: &mut ParkedCnxn) {
         if std::mem::take(&mut parked.is_watched) {
-            // It is in the set, so this cannot fail.
-            let _ = epoll::delete(&self.epoll, parked.open.cnxn().wire());
+            self.poller.remove(parked.open.cnxn().wire());
         }
     }
 

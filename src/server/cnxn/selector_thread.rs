@@ -1,31 +1,28 @@
 //! `NIOServerCnxnFactory.SelectorThread`: sends the bytes that the sockets of slow clients did not
 //! take, and those that the applying thread has no time for.
 //!
-//! It has only connections with unsent bytes. It sleeps in `epoll` on their sockets, and on an
-//! eventfd that announces new connections. New ones come first, and their cost does not grow with the
+//! It has only connections with unsent bytes. It sleeps in a poller on their sockets, and on a
+//! wakeup that announces new connections. New ones come first, and their cost does not grow with the
 //! number of slow clients.
 
-use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, unbounded};
-use rustix::event::epoll::{self, EventData, EventFlags};
-use rustix::event::{EventfdFlags, Timespec, eventfd};
-use rustix::io::Errno;
 
 use super::outbox::Flush;
 use super::server_cnxn::ServerCnxn;
 use crate::common::hashing::FastMap;
+use crate::common::os::poller::{EventBuffer, Interest, Poller};
+use crate::common::os::wakeup;
 use crate::common::thread::{self, OwnedThread};
 
-/// The interval of trying every socket. `epoll` reports a socket only when a third of its buffer is
+/// The interval of trying every socket. The poller reports a socket only when a third of its buffer is
 /// free. For a slow client that can take longer than a client that reads nothing may stay
 /// connected.
 const TRY_ALL: Duration = Duration::from_secs(1);
-const TRY_ALL_TIMEOUT: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 /// The number of sockets that one wait reports.
 const READY_MAX: usize = 64;
 /// Stands for the [`Waker`] among the descriptors of connections.
@@ -58,15 +55,15 @@ impl Waker {
     /// Call it after the message.
     fn signal(&self) {
         if !self.is_signalled.swap(true, Ordering::AcqRel) {
-            let _ = rustix::io::write(&self.wake, &1u64.to_ne_bytes()); // The count is never full.
+            wakeup::signal(&self.wake);
         }
     }
 
     /// Call it before reading the messages. A message whose sender finds the waker signalled is
     /// there when this returns.
     fn reset(&self) {
-        // Resets the count. Not after the next line, which allows the next signal.
-        let _ = rustix::io::read(&self.wake, &mut [0u8; 8]);
+        // This must come before the swap, which allows the next signal.
+        wakeup::reset(&self.wake);
         self.is_signalled.swap(false, Ordering::AcqRel);
     }
 }
@@ -99,11 +96,11 @@ impl SelectorThread {
     /// Starts selector number `index`.
     pub fn start(index: usize) -> std::io::Result<SelectorThread> {
         let (inbox, messages) = unbounded();
-        let wake = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
-        epoll::add(&epoll, &wake, EventData::new_u64(WAKER_TOKEN), EventFlags::IN)?;
+        let wake = wakeup::create()?;
+        let poller = Poller::new()?;
+        poller.add(&wake, WAKER_TOKEN, Interest::Read)?;
         let blocked = Blocked {
-            epoll,
+            poller,
             cnxns: FastMap::default(),
             due: Vec::new(),
             tried_all: Instant::now(),
@@ -163,7 +160,7 @@ fn run(messages: &Receiver<Message>, waker: &Waker, mut blocked: Blocked) {
 /// The connections whose sockets took no more.
 struct Blocked {
     /// Watches their sockets, and the waker.
-    epoll: OwnedFd,
+    poller: Poller,
     /// By descriptor, which stays open as long as its connection is here.
     cnxns: FastMap<RawFd, Arc<ServerCnxn>>,
     /// Those to try before the next wait.
@@ -174,8 +171,7 @@ struct Blocked {
 impl Blocked {
     fn add(&mut self, cnxn: Arc<ServerCnxn>) {
         let fd = cnxn.wire().as_fd().as_raw_fd();
-        let data = EventData::new_u64(fd as u64);
-        if let Err(error) = epoll::add(&self.epoll, cnxn.wire(), data, EventFlags::OUT) {
+        if let Err(error) = self.poller.add(cnxn.wire(), fd as u64, Interest::Write) {
             log::debug!("A slow client gets its replies only once a second: {error}");
         }
         self.cnxns.insert(fd, cnxn);
@@ -185,26 +181,24 @@ impl Blocked {
     fn resume(&mut self, fd: RawFd) {
         let Some(cnxn) = self.cnxns.get(&fd) else { return };
         if cnxn.outbox().flush_blocked() != Flush::Blocked {
-            let _ = epoll::delete(&self.epoll, cnxn.wire()); // Perhaps it could not be added.
+            self.poller.remove(cnxn.wire());
             self.cnxns.remove(&fd);
         }
     }
 
     /// Sleeps until the waker is signalled, or some connections are due.
     fn wait(&mut self, waker: &Waker) {
-        let mut events = [MaybeUninit::uninit(); READY_MAX];
-        let timeout = (!self.cnxns.is_empty()).then_some(&TRY_ALL_TIMEOUT);
-        match epoll::wait(&self.epoll, &mut events, timeout) {
-            Ok((events, _)) => {
+        let mut buffer = EventBuffer::<READY_MAX>::default();
+        let timeout = (!self.cnxns.is_empty()).then_some(TRY_ALL);
+        match self.poller.wait(&mut buffer, timeout) {
+            Ok(events) => {
                 for event in events {
-                    let data = event.data; // The event is packed.
-                    match data.u64() {
+                    match event.token {
                         WAKER_TOKEN => waker.reset(),
                         fd => self.due.extend(RawFd::try_from(fd)),
                     }
                 }
             }
-            Err(Errno::INTR) => {}
             Err(error) => log::warn!("Ignoring error while selecting: {error}"),
         }
         if self.tried_all.elapsed() >= TRY_ALL {

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | a time | [`StopSignal::wait_for`], [`StopSignal::ticks`] |
 //! | a message | [`StopSignal::receive`] |
-//! | sockets, in `poll` or `epoll` | [`StopSignal::descriptor`] |
+//! | sockets, in `poll` or a `Poller` | [`StopSignal::descriptor`] |
 //! | a blocking socket | [`StopSignal::on_stop`], to shut the socket down |
 
 use std::convert::Infallible;
@@ -17,7 +17,8 @@ use std::{fmt, io, iter, mem};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, bounded, select_biased};
 use parking_lot::{Condvar, Mutex};
-use rustix::event::{EventfdFlags, eventfd};
+
+use crate::common::os::wakeup;
 
 /// Stops once and for good. Clones share it. It has no file descriptor until one is asked for, so
 /// every connection can have a signal.
@@ -52,7 +53,7 @@ impl StopSignal {
         drop(state);
         self.0.stopped.notify_all();
         if let Some(descriptor) = descriptor {
-            make_readable(&descriptor);
+            wakeup::signal(&descriptor);
         }
         hooks.into_iter().for_each(|(_, hook)| hook());
     }
@@ -117,10 +118,10 @@ impl StopSignal {
         if let Some(descriptor) = &self.0.state.lock().descriptor {
             return Ok(Arc::clone(descriptor));
         }
-        let new = Arc::new(eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?);
+        let new = Arc::new(wakeup::create()?);
         let descriptor = Arc::clone(self.0.state.lock().descriptor.get_or_insert(new));
         if self.is_stopped() {
-            make_readable(&descriptor);
+            wakeup::signal(&descriptor);
         }
         Ok(descriptor)
     }
@@ -154,10 +155,6 @@ impl fmt::Debug for StopSignal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("StopSignal").field(&self.is_stopped()).finish()
     }
-}
-
-fn make_readable(descriptor: &OwnedFd) {
-    let _ = rustix::io::write(descriptor, &1u64.to_ne_bytes()); // A full one is readable already.
 }
 
 /// Keeps a hook registered.
