@@ -13,9 +13,10 @@ use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::args::RehearseArgs;
+use crate::common::os::watchdog::Watchdog;
 
-/// Waits for the end of this process, which closes the pipe, in case a signal kills it.
-const WATCHDOG: &str = r#"read -r _; kill -9 -"$1"; rm -rf "$2"; sleep 1; rm -rf "$2""#;
+/// Runs if a signal kills this process.
+const CLEAN_UP: &str = r#"kill -9 -"$1"; rm -rf "$2"; sleep 1; rm -rf "$2""#;
 
 /// `words` are the arguments as they were given. Returns the exit code.
 pub(super) fn run(args: &RehearseArgs, words: &[OsString]) -> anyhow::Result<u8> {
@@ -32,10 +33,10 @@ pub(super) fn run(args: &RehearseArgs, words: &[OsString]) -> anyhow::Result<u8>
     let mut worker = Command::new(std::env::current_exe()?);
     worker.args(["rehearse", "--inside"]).arg(dir.path()).args(words);
     let mut worker = worker.stdin(Stdio::null()).process_group(0).spawn()?;
-    let mut watchdog = Command::new("/bin/sh");
-    watchdog.args(["-c", WATCHDOG, "watchdog", &worker.id().to_string()]).arg(dir.path());
-    watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-    let watchdog = watchdog.process_group(0).spawn();
+    let mut shell = Watchdog::command(CLEAN_UP);
+    shell.arg(worker.id().to_string()).arg(dir.path());
+    shell.process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
+    let watchdog = Watchdog::start(&mut shell);
 
     let code = signals.forever().find_map(|signal| match signal {
         SIGCHLD => worker.try_wait().ok()?.map(|status| status.code()),
@@ -45,8 +46,7 @@ pub(super) fn run(args: &RehearseArgs, words: &[OsString]) -> anyhow::Result<u8>
     let _ = process::kill_process_group(group, Signal::KILL); // Usually it is empty.
     while process::waitpgid(group, WaitOptions::empty()).is_ok() {}
     if let Ok(mut watchdog) = watchdog {
-        watchdog.kill()?;
-        watchdog.wait()?;
+        watchdog.cancel();
     }
     dir.close().context("cannot remove the copies")?;
     Ok(u8::try_from(

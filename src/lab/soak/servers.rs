@@ -9,13 +9,14 @@ use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
 use super::args::Options;
 use super::error::{Result, failed, setup};
 use super::schedule::NodeId;
+use crate::common::os::watchdog::Watchdog;
 
 pub(super) const SNAP_COUNT: usize = 500;
 
@@ -38,8 +39,8 @@ pub(super) struct Status {
 pub(super) struct Servers {
     binary: PathBuf,
     pub dir: PathBuf,
-    /// Stops the servers when its input ends, and so also after SIGKILL of the soak.
-    watchdog: Child,
+    /// Stops the servers, also after SIGKILL of the soak.
+    _watchdog: Watchdog,
 }
 
 impl Servers {
@@ -49,11 +50,13 @@ impl Servers {
             return Err(setup(format!("{} is not empty", dir.display())));
         }
         let binary = std::env::current_exe().map_err(setup)?;
-        let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", r#"read -r _; exec "$0" cluster stop --dir "$1""#]).arg(&binary).arg(dir);
-        shell.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        let watchdog = shell.spawn().map_err(|error| setup(format!("/bin/sh: {error}")))?;
-        Ok(Servers { binary, dir: dir.into(), watchdog })
+        let mut shell = Watchdog::command(r#"exec "$1" cluster stop --dir "$2""#);
+        shell.arg(&binary).arg(dir);
+        // The script fails if the cluster is removed already.
+        shell.process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
+        let watchdog =
+            Watchdog::start(&mut shell).map_err(|error| setup(format!("/bin/sh: {error}")))?;
+        Ok(Servers { binary, dir: dir.into(), _watchdog: watchdog })
     }
 
     /// Makes the cluster and starts it. Does not wait until it serves.
@@ -123,13 +126,6 @@ impl Servers {
         command.arg("cluster").args(line.split_whitespace()).arg("--dir").arg(&self.dir);
         command.process_group(0);
         command
-    }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        // This closes its input first. It fails if the cluster is removed already.
-        let _ = self.watchdog.wait();
     }
 }
 

@@ -13,3 +13,4 @@ pub mod procfs;
 pub mod thread_limit;
 pub mod user;
 pub mod wakeup;
+pub mod watchdog;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
 
 use anyhow::{Context, anyhow};
@@ -20,6 +20,7 @@ use super::run::Run;
 use super::settings::Settings;
 use super::trial::{FAULTS_BEGIN, STARTED};
 use super::verdict::{Finding, Verdict, destroys_all_data, judge, overall, violations};
+use crate::common::os::watchdog::Watchdog;
 use crate::compare::launch::fresh_dir;
 use crate::compare::launch::side_spec::ServerSpec;
 
@@ -67,8 +68,8 @@ pub struct Series {
 struct Shared {
     /// An empty directory, on which each trial mounts its own file system.
     mount_point: PathBuf,
-    /// Removes the directory when its input closes.
-    remover: Child,
+    /// Removes the directory.
+    _remover: Watchdog,
     /// Held while a trial starts its JVMs. Many at once would delay those that are measured.
     start: FairMutex<()>,
 }
@@ -244,16 +245,9 @@ impl Runner {
 impl Shared {
     fn new() -> anyhow::Result<Shared> {
         let mount_point = std::path::absolute(fresh_dir()?)?;
-        let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", r#"read -r _; command -p rmdir "$0""#]).arg(&mount_point);
-        // In a group of its own it survives Ctrl-C.
-        let remover = shell.process_group(0).stdin(Stdio::piped()).spawn().context("/bin/sh")?;
-        Ok(Shared { mount_point, remover, start: FairMutex::new(()) })
-    }
-}
-
-impl Drop for Shared {
-    fn drop(&mut self) {
-        let _ = self.remover.wait(); // This closes its input first. It reports its own errors.
+        let mut shell = Watchdog::command(r#"command -p rmdir "$1""#);
+        shell.arg(&mount_point).process_group(0);
+        let remover = Watchdog::start(&mut shell).context("/bin/sh")?;
+        Ok(Shared { mount_point, _remover: remover, start: FairMutex::new(()) })
     }
 }

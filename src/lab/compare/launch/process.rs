@@ -1,31 +1,28 @@
 //! Child processes that end with this one.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus};
 
 use rustix::process::{Pid, Signal, kill_process};
+
+use crate::common::os::watchdog::Watchdog;
 
 /// A child process. It is killed when this is dropped, and when this process ends, even by a kill.
 #[derive(Debug)]
 pub struct Process {
     child: Child,
-    /// When this process ends in any way, the watchdog's standard input closes. Then it kills the
-    /// child.
-    watchdog: Child,
+    /// Kills the child if this process is killed.
+    watchdog: Watchdog,
 }
 
 impl Process {
     /// Starts `command`. If this process is killed, the directory `leaves` is removed too.
     pub fn spawn(command: &mut Command, leaves: Option<&Path>) -> io::Result<Process> {
         let mut child = command.spawn()?;
-        let watchdog = Command::new("sh")
-            .args(["-c", "read line && exit; kill -9 \"$1\"; rm -rf \"$2\"", "watchdog"])
-            .arg(child.id().to_string())
-            .arg(leaves.unwrap_or(Path::new("")))
-            .stdin(Stdio::piped())
-            .spawn();
-        match watchdog {
+        let mut shell = Watchdog::command(r#"kill -9 "$1"; rm -rf "$2""#);
+        shell.arg(child.id().to_string()).arg(leaves.unwrap_or(Path::new("")));
+        match Watchdog::start(&mut shell) {
             Ok(watchdog) => Ok(Process { child, watchdog }),
             Err(error) => {
                 let _ = child.kill(); // It may have ended by itself.
@@ -54,10 +51,7 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         let _ = self.child.kill(); // It may have ended by itself.
-        if let Some(mut stdin) = self.watchdog.stdin.take() {
-            let _ = stdin.write_all(b"done\n"); // It may be gone: then there is nothing to end.
-        }
-        let _ = self.watchdog.wait(); // Likewise.
+        self.watchdog.cancel();
         let _ = self.child.wait(); // Likewise.
     }
 }
