@@ -14,6 +14,8 @@ mod targets;
 
 use targets::{TARGETS, Target};
 
+use zabkeeper::common::text::to_hex;
+
 const ITERATIONS: u64 = 10_000;
 
 /// Address space that a run may add: a length from the input that is taken for a size to allocate
@@ -81,7 +83,7 @@ fn run(target: &Target) {
     let seeds = (target.seeds)();
     let check = |input: &[u8], number: u64| {
         let failed = catch_unwind(|| (target.run)(input)).is_err();
-        assert!(!failed, "{} seed {seed} input {number}: {}", target.name, hex(input));
+        assert!(!failed, "{} seed {seed} input {number}: {}", target.name, to_hex(input));
     };
     for (n, input) in seeds.iter().enumerate() {
         check(input, n as u64);
@@ -93,10 +95,6 @@ fn run(target: &Target) {
         mutate(&mut input, &seeds, &mut random);
         check(&input, number);
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// For this process, which runs nothing but these tests; set once.

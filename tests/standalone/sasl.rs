@@ -3,6 +3,7 @@
 
 use md5::{Digest, Md5};
 use zabkeeper::client::{RawConnection, new_session_request};
+use zabkeeper::common::text::to_hex;
 use zabkeeper::jute::{Input, Jute};
 use zabkeeper::proto::messages::{GetSaslRequest, SetSaslResponse};
 use zabkeeper::proto::{Acl, OpCode, perms};
@@ -51,7 +52,7 @@ pub const BOB: Response<'_> = Response {
 };
 
 fn hex(bytes: &[u8]) -> String {
-    Md5::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    to_hex(&Md5::digest(bytes))
 }
 
 impl Response<'_> {

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use zabkeeper::common::text::to_hex;
 use zabkeeper::persistence::disk::Disk;
 use zabkeeper::persistence::real_disk::RealDisk;
 use zabkeeper::persistence::{Sessions, StreamMode, TxnLogIterator};
 use zabkeeper::proto::{SessionId, TxnLogEntry, Zxid};
 
-use crate::model::{Store, copy_dir, hex, lines, options};
+use crate::model::{Store, copy_dir, lines, options};
 
 const KINDS: [(&str, StreamMode); 3] =
     [("plain", StreamMode::Checked), ("gz", StreamMode::Gzip), ("snappy", StreamMode::Snappy)];
@@ -48,7 +49,7 @@ fn seen(store: &Store) -> String {
         let line = format!(
             "{}\t{}\t{} {} {} {} {} {} {} {} {} {} {}\t{}",
             if path.is_empty() { "/" } else { &path },
-            hex(node.data().unwrap_or_default()),
+            to_hex(node.data().unwrap_or_default()),
             stat.czxid.0,
             stat.mzxid.0,
             stat.ctime,

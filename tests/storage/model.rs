@@ -6,6 +6,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use zabkeeper::common::text::to_hex;
 use zabkeeper::persistence::disk::Disk;
 use zabkeeper::persistence::{
     FileTxnSnapLog, PersistenceError, RestoreReport, Sessions, SnapLogOptions, StreamMode,
@@ -131,15 +132,11 @@ pub fn lines(tree: &DataTree) -> BTreeSet<String> {
     let mut open = vec![String::new()];
     while let Some(path) = open.pop() {
         let node = tree.node(&path).unwrap();
-        let data = node.data().map(hex);
+        let data = node.data().map(to_hex);
         lines.insert(format!("{path} {data:?} {:?} {:?}", node.stat_persisted(), node.acl()));
         open.extend(node.children().map(|child| format!("{path}/{child}")));
     }
     lines
-}
-
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Copies the files of a directory.

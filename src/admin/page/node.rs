@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::json_response::json_response;
 use crate::auth::redact_digest_ids;
 use crate::authorization::{Caller, Denied};
+use crate::common::text::to_hex;
 use crate::http::Response;
 use crate::json::Json;
 use crate::jute::Buffer;
@@ -179,8 +180,7 @@ fn describe_data(data: Option<&[u8]>, json: &mut Json) {
             }
             None => {
                 let start = data.get(..BINARY_BYTES_MAX).unwrap_or(data);
-                let digits = start.iter().map(|byte| format!("{byte:02x}"));
-                json.key("hex").text(&digits.collect::<String>());
+                json.key("hex").text(&to_hex(start));
                 start.len()
             }
         };

@@ -52,6 +52,6 @@ pub mod golden {
     }
 
     pub fn hex(text: &str) -> String {
-        text.bytes().map(|byte| format!("{byte:02x}")).collect()
+        super::text::to_hex(text.as_bytes())
     }
 }

@@ -14,6 +14,7 @@ use super::error::{BackupError, at};
 use super::restore::RestoreDirectories;
 use super::restore_point::RestorePoint;
 use super::store::{Store, Survey};
+use crate::common::text::to_hex;
 use crate::proto::Epoch;
 
 const PREFIX: &str = "restored.";
@@ -80,7 +81,8 @@ fn parse(name: &str) -> Option<RestoreRecord> {
 
 fn digest(text: &str) -> String {
     let sha = Sha256::digest(text.as_bytes());
-    sha.iter().take(DIGEST_BYTES).map(|byte| format!("{byte:02x}")).collect()
+    let (start, _) = sha.split_at(DIGEST_BYTES);
+    to_hex(start)
 }
 
 /// The highest epoch that the backup has seen.
