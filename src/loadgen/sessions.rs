@@ -11,6 +11,7 @@ use crate::client::{
     Endpoint, SET_WATCHES_XID, SaslExchange, frame, new_session_request, request_frame,
     resume_request,
 };
+use crate::common::os::file_limit;
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{ConnectRequest, ConnectResponse, SetWatches};
 use crate::proto::{OpCode, SessionId, Zxid};
@@ -36,10 +37,8 @@ pub struct OpenSession {
 
 /// Raises the limit of open files to the system's maximum, because many sessions need many.
 pub fn lift_file_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let limit = getrlimit(Resource::Nofile);
     // If this fails, opening the sessions will report it.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum });
+    let _ = file_limit::raise();
 }
 
 /// Opens `count` sessions, spread over the servers.

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crossbeam_channel::{RecvTimeoutError, Sender, unbounded};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use signal_hook::consts::SIGHUP;
 
 use super::reload::Reloader;
@@ -19,6 +18,7 @@ use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::allocator::return_unused_memory;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::os::file_limit;
 use crate::common::thread::{self, ServerListener, StoppableThread};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
@@ -26,15 +26,10 @@ use crate::server::report;
 /// How often an idle server returns unused memory to the system.
 const MEMORY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Raises the limit of open files to the system's maximum, because each client needs one. The
-/// default of 1,024 is meant for programs that use `select`. The JVM does the same (`MaxFDLimit`).
+/// Raises the limit of open files to the system's maximum, because each client needs one.
 pub(super) fn raise_open_files_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
-    if limit.current != limit.maximum
-        && let Err(error) = setrlimit(Resource::Nofile, raised)
-    {
-        log::warn!("The limit of open files stays at {:?}: {error}", limit.current);
+    if let Err(error) = file_limit::raise() {
+        log::warn!("The limit of open files stays at {:?}: {error}", file_limit::current());
     }
 }
 

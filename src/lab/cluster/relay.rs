@@ -19,7 +19,6 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::SockRef;
 
 use super::directory;
@@ -27,6 +26,7 @@ use super::error::{Result, at, failed};
 use super::model::NodeId;
 use super::network::Route;
 use super::trace_files::TraceWriter;
+use crate::common::os::file_limit;
 use crate::trace::{Content, Message, Port, Stream};
 
 /// How often the relay reads its routes, and tries a closed port again.
@@ -45,9 +45,8 @@ const FILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the routes in this folder are gone.
 pub(super) fn run(folder: &Path) -> Result {
-    let limit = getrlimit(Resource::Nofile);
     // The present limit is enough for all but large clusters.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+    let _ = file_limit::raise();
     let mut relay = Relay::new();
     let mut applied = None;
     let mut trace = None;

@@ -7,8 +7,6 @@ use std::os::fd::RawFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Resource, getrlimit};
-
 use super::client_tls::Security;
 use super::cnxn_pool::{CnxnPool, Job};
 use super::cnxn_thread::Start;
@@ -16,6 +14,7 @@ use super::idleness::IdleLimits;
 use super::open_cnxn::OpenCnxn;
 use super::parked_thread;
 use super::server_slot::ServerSlot;
+use crate::common::os::file_limit;
 use crate::common::os::thread_limit::thread_limit;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
@@ -45,7 +44,7 @@ impl CnxnThreads {
         let limits = IdleLimits::new(slot.config().connections.idle_connection_park_ms);
         let mut threads = CnxnThreads {
             slot: Arc::clone(slot),
-            client_files: client_files(getrlimit(Resource::Nofile).current),
+            client_files: client_files(file_limit::current()),
             pool,
             listen_to_parked: Mutex::new(Rank::Leaf, Vec::new()),
         };

@@ -3,10 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use rustix::process::{Resource, getrlimit};
-
 use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
+use crate::common::os::file_limit;
 use crate::common::os::procfs::Process;
 use crate::metrics::{Gauges, Member, MetricValue, limit_keys};
 use crate::report::top_report::{MEASURES, heaviest, recent_samples};
@@ -135,6 +134,6 @@ fn open_files() -> i64 {
 }
 
 fn max_files() -> i64 {
-    let limit = getrlimit(Resource::Nofile).current;
+    let limit = file_limit::current();
     limit.map_or(i64::MAX, |limit| i64::try_from(limit).unwrap_or(i64::MAX))
 }

@@ -6,6 +6,7 @@ mod cgroup;
 pub mod console;
 pub mod disk_space;
 pub mod exit_code;
+pub mod file_limit;
 pub mod memory;
 pub mod poller;
 pub mod priority;

@@ -6,10 +6,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::text_format::{Family, Kind};
+use crate::common::os::file_limit;
 use crate::common::os::memory;
 use crate::common::os::procfs::Process;
 use crate::common::time;
@@ -52,7 +52,7 @@ impl DefaultExports {
         let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
         let open_fds = Process::own().descriptors().map_or(0, Iterator::count);
-        let max_fds = getrlimit(Resource::Nofile).current.map_or(f64::INFINITY, |max| max as f64);
+        let max_fds = file_limit::current().map_or(f64::INFINITY, |max| max as f64);
         vec![
             counter(
                 "process_cpu_seconds_total",
