@@ -46,13 +46,13 @@ const TABLES: &[&str] = &[];
 const UNSAFE_ALLOWED: [&str; 10] = [
     "src/base/common/net/retransmission.rs",
     "src/base/common/os/allocator.rs",
+    "src/base/common/os/cpu_clock.rs",
     "src/base/common/os/priority.rs",
     "src/store/persistence/bus_error.rs",
     "src/store/persistence/mapped_file.rs",
     "src/net/sasl/gssapi/library.rs",
     "src/net/tls/library.rs",
     "src/net/tls/pkcs12.rs",
-    "src/loadgen/cpu_clock.rs",
     "src/lab/fault/kernel.rs",
 ];
 

@@ -3,16 +3,14 @@
 //! system shows to this user.
 
 use std::fs;
-use std::io::ErrorKind;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::common::config::ServerConfig;
-use crate::common::os::procfs::{self, Process};
+use crate::common::os::answer::CannotTell;
+use crate::common::os::process::Process;
 use crate::common::text::properties;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::LOG_FILE_PREFIX;
-use crate::port_owner::listening_addresses;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
@@ -45,7 +43,7 @@ impl Directories {
     /// A process, other than this one, that writes a log there, or was started with the directories
     /// or with a configuration that names them.
     pub(super) fn user(&self) -> Option<User> {
-        let ids = procfs::processes().map(|(id, _)| id);
+        let ids = Process::visible().map(|(id, _)| id);
         let mut possible = None;
         for id in ids.filter(|id| *id != std::process::id()) {
             match self.is_used_by(id, is_server) {
@@ -70,16 +68,18 @@ impl Directories {
         if self.log_dir.as_ref().is_some_and(|dir| writes_log(&process, dir)) {
             return Some(true);
         }
-        let line = process.text("cmdline");
-        let args: Vec<&str> = line.split('\0').filter(|arg| !arg.is_empty()).collect();
+        // Without its arguments, nothing suggests that a process is a server.
+        let Ok(arguments) = process.arguments() else { return Some(false) };
+        let args: Vec<&str> =
+            arguments.iter().map(String::as_str).filter(|arg| !arg.is_empty()).collect();
         if !is_server(&args) {
             return Some(false);
         }
-        // `cwd` is a link, so paths through it are those that the process means.
-        let there = process.path("cwd");
-        let is_hidden =
-            fs::read_link(&there).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
-        serves(&args, (!is_hidden).then_some(&there), &self.dirs)
+        match process.resolve(Path::new(".")) {
+            Ok(there) => serves(&args, Some(&there), &self.dirs),
+            Err(CannotTell::Absent) => Some(false), // The process has ended.
+            Err(_) => serves(&args, None, &self.dirs),
+        }
     }
 }
 
@@ -87,21 +87,24 @@ impl Directories {
 pub(super) fn is_started_with(id: u32, file: &Path) -> bool {
     let process = Process::with_id(id);
     let Ok(file) = file.canonicalize() else { return false };
-    let Ok(there) = fs::read_link(process.path("cwd")) else { return false };
-    let arguments = process.text("cmdline");
-    let mut paths = arguments.split('\0').skip(1).filter(|argument| !argument.is_empty());
+    let Ok(there) = process.working_directory() else { return false };
+    let Ok(arguments) = process.arguments() else { return false };
+    let mut paths = arguments.iter().skip(1).filter(|argument| !argument.is_empty());
     paths.any(|path| there.join(path).canonicalize().is_ok_and(|path| path == file))
 }
 
 /// A server that was started with this configuration file, wherever its relative paths lead.
 pub(super) fn server_started_with(file: &Path) -> Option<u32> {
     let is_it = |(id, process): &(u32, Process)| {
-        let line = process.text("cmdline");
-        is_server(&Vec::from_iter(line.split('\0'))) && is_started_with(*id, file)
+        let Ok(arguments) = process.arguments() else { return false };
+        is_server(&Vec::from_iter(arguments.iter().map(String::as_str)))
+            && is_started_with(*id, file)
     };
     // A wrapper has the same arguments, but no port.
-    let mut found = procfs::processes().filter(is_it);
-    found.find(|(_, process)| !listening_addresses(process).is_empty()).map(|(id, _)| id)
+    let mut found = Process::visible().filter(is_it);
+    let listens =
+        |process: &Process| process.listening_addresses().is_ok_and(|all| !all.is_empty());
+    found.find(|(_, process)| listens(process)).map(|(id, _)| id)
 }
 
 fn writes_log(process: &Process, log_dir: &Path) -> bool {
@@ -109,11 +112,11 @@ fn writes_log(process: &Process, log_dir: &Path) -> bool {
         let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         file.parent() == Some(log_dir) && name.starts_with(LOG_FILE_PREFIX)
     };
-    // The link has the rights with which the file was opened. A backup only reads.
-    let writes =
-        |link: &Path| fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o200 != 0);
-    let mut links = process.descriptors().into_iter().flatten();
-    links.any(|link| fs::read_link(&link).is_ok_and(|file| is_log(&file)) && writes(&link))
+    // If the files are hidden, the caller goes by the arguments.
+    let Ok(files) = process.open_files() else { return false };
+    let mut logs = files.filter(|file| file.name().is_ok_and(|name| is_log(&name)));
+    // A backup only reads.
+    logs.any(|log| log.access().is_ok_and(|access| access.writes))
 }
 
 /// Whether a server with these arguments uses one of the directories. One that has logged nothing
@@ -171,8 +174,7 @@ mod tests {
             ServerConfig { data_log_dir: data_dir.clone(), data_dir, ..ServerConfig::default() };
         let mut process = command.current_dir(dir).spawn().unwrap();
         // The system starts the program before it shows its arguments.
-        let arguments = format!("/proc/{}/cmdline", process.id());
-        while fs::read(&arguments).unwrap().is_empty() {
+        while Process::with_id(process.id()).arguments().unwrap().is_empty() {
             std::thread::yield_now();
         }
         let found = Directories::of(&config).user();

@@ -11,7 +11,6 @@
 
 pub mod connect;
 pub mod control;
-mod cpu_clock;
 pub mod echo;
 pub mod idle;
 pub mod link;

@@ -1,9 +1,12 @@
-//! The resources that a process uses, from `/proc`.
+//! The resources that a process uses.
 
 use std::io;
 
-use super::cpu_clock::process_cpu_ns;
-use crate::common::os::procfs::{self, Process};
+use crate::common::os::answer::Answer;
+use crate::common::os::cpu_clock::process_cpu_ns;
+use crate::common::os::memory;
+use crate::common::os::process::Process;
+use crate::common::os::process_thread::Thread;
 
 /// Context switches are counted per thread. With more threads than this, reading them would disturb
 /// the measurement.
@@ -22,7 +25,7 @@ pub struct Usage {
     pub peak_rss_kb: u64,
     /// Threads.
     pub threads: u64,
-    /// Context switches of the running threads; `None` if there are too many threads.
+    /// Context switches of the running threads; `None` if they are hidden or too many.
     pub context_switches: Option<u64>,
 }
 
@@ -30,17 +33,20 @@ impl Usage {
     /// The usage of the process `pid`.
     pub fn of(pid: u32) -> io::Result<Usage> {
         let process = Process::with_id(pid);
-        let (cpu_ns, status) = (process_cpu_ns(pid)?, process.status());
+        let cpu_ns = process_cpu_ns(pid)?;
+        let status = process.status();
         // A process that has ended, and that its parent has not waited for, has no memory.
-        let number = |key| status.number(key).unwrap_or(0);
-        let threads = number("Threads:");
+        let kb = |bytes: Answer<u64>| bytes.unwrap_or(0) >> 10;
+        let threads = status.thread_count().unwrap_or(0);
+        let context_switches =
+            if threads <= THREADS_READ_MAX { context_switches(&process).ok() } else { None };
         Ok(Usage {
             cpu_ns,
-            rss_kb: number("VmRSS:"),
-            rss_anon_kb: number("RssAnon:"),
-            peak_rss_kb: number("VmHWM:"),
+            rss_kb: kb(status.resident_bytes()),
+            rss_anon_kb: kb(status.anonymous_bytes()),
+            peak_rss_kb: kb(status.peak_resident_bytes()),
             threads,
-            context_switches: (threads <= THREADS_READ_MAX).then(|| context_switches(&process)),
+            context_switches,
         })
     }
 
@@ -68,18 +74,16 @@ impl Usage {
 
 /// CPU time of the calling thread; 0 if the kernel does not report it.
 pub fn thread_cpu_ns() -> u64 {
-    Process::own_thread().cpu_ns().unwrap_or(0)
+    Thread::own().cpu_ns().unwrap_or(0)
 }
 
 /// Memory that is available for programs.
 pub fn machine_available_kb() -> Option<u64> {
-    procfs::meminfo().number("MemAvailable:")
+    memory::of_machine().free_bytes.ok().map(|bytes| bytes >> 10)
 }
 
-fn context_switches(process: &Process) -> u64 {
-    let keys = ["voluntary_ctxt_switches:", "nonvoluntary_ctxt_switches:"];
-    let statuses = process.threads().map(|(_, thread)| thread.status());
-    statuses.flat_map(|status| keys.map(|key| status.number(key))).flatten().sum()
+fn context_switches(process: &Process) -> Answer<u64> {
+    Ok(process.threads()?.flat_map(|(_, thread)| thread.status().context_switches()).sum())
 }
 
 #[cfg(test)]

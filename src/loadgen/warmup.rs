@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use anyhow::Context;
 
-use super::cpu_clock::process_cpu_ns;
 use super::steadiness::{Reading, is_steady};
 use crate::common::os::console;
-use crate::common::os::procfs::Process;
+use crate::common::os::cpu_clock::process_cpu_ns;
+use crate::common::os::process::Process;
 
 /// How the names of compiler threads begin in HotSpot, GraalVM and OpenJ9.
 const COMPILERS: [&str; 4] = ["C1 Compiler", "C2 Compiler", "JVMCI", "JIT Compilation"];
@@ -36,10 +36,14 @@ impl<'a> WarmupMeter<'a> {
     pub fn read(&mut self, operations: u64) -> io::Result<bool> {
         let seconds = self.began.elapsed().as_secs_f64();
         let cpu_ns = self.pids.iter().map(|pid| process_cpu_ns(*pid)).sum::<io::Result<u64>>()?;
-        for (id, thread) in self.pids.iter().flat_map(|pid| Process::with_id(*pid).threads()) {
-            let name = thread.name();
-            if COMPILERS.iter().any(|start| name.starts_with(start)) {
-                self.compilers_ns.extend(thread.stat().map(|stat| (id, stat.cpu_ms * 1_000_000)));
+        let threads = self.pids.iter().flat_map(|pid| Process::with_id(*pid).threads()).flatten();
+        for (id, thread) in threads {
+            // A thread that has just ended keeps its last reading.
+            if let Ok(name) = thread.name()
+                && COMPILERS.iter().any(|start| name.starts_with(start))
+                && let Ok(activity) = thread.activity()
+            {
+                self.compilers_ns.insert(id, activity.cpu_ms * 1_000_000);
             }
         }
         self.readings.push(Reading {

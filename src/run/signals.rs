@@ -8,7 +8,7 @@ use signal_hook::iterator::Signals;
 
 use super::thread_dump::thread_dump;
 use crate::common::log::logging;
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
 use crate::persistence::explain_bus_errors;
 use crate::server::audit::ZkAuditProvider;
 
@@ -17,7 +17,7 @@ use crate::server::audit::ZkAuditProvider;
 pub(super) fn take() -> io::Result<Signals> {
     let mut signals = vec![SIGTERM, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2, SIGXFSZ];
     // A shell makes its background jobs ignore ^C, and the JVM respects that.
-    if !is_ignored(SIGINT) {
+    if Process::own().status().ignores(SIGINT) != Ok(true) {
         signals.push(SIGINT);
     }
     explain_bus_errors()?;
@@ -47,11 +47,4 @@ fn reopen_log() {
         Ok(None) => log::info!("SIGHUP: standard output is not a file, and stays as it is"),
         Err(error) => log::error!("The log cannot be opened again: {error}"),
     }
-}
-
-/// Whether the signal was ignored when this process started.
-fn is_ignored(signal: i32) -> bool {
-    let status = Process::own().status();
-    let mask = status.value("SigIgn:").and_then(|mask| u64::from_str_radix(mask, 16).ok());
-    mask.is_some_and(|mask| mask >> (signal - 1) & 1 == 1)
 }

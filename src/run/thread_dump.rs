@@ -5,7 +5,9 @@
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
+use crate::common::os::process_status::State;
+use crate::common::os::process_thread::Thread;
 use crate::common::{thread, time};
 use crate::server::version;
 
@@ -16,7 +18,10 @@ const THREADS_MAX: usize = 1000;
 pub(super) fn thread_dump() -> String {
     let registered: HashMap<u32, _> =
         thread::running().into_iter().map(|thread| (thread.tid.cast_unsigned(), thread)).collect();
-    let mut threads: Vec<(u32, Process)> = Process::own().threads().collect();
+    let mut threads: Vec<(u32, Thread)> = match Process::own().threads() {
+        Ok(threads) => threads.collect(),
+        Err(reason) => return format!("The threads cannot be listed: {reason}\n"),
+    };
     // Oldest first. Threads outside the registry, above all `main`, are older than it.
     threads.sort_by_key(|(id, _)| (registered.get(id).map(|thread| thread.started_ms), *id));
     let now_ms = time::elapsed_ms();
@@ -27,21 +32,21 @@ pub(super) fn thread_dump() -> String {
         threads.len()
     );
     for (id, task) in threads.iter().take(THREADS_MAX) {
-        let Some(stat) = task.stat() else { continue }; // It has just ended.
+        let Ok(activity) = task.activity() else { continue }; // It has just ended.
         let name = match registered.get(id) {
             Some(thread) => thread.name.to_string(),
-            None => task.name(),
+            None => task.name().unwrap_or_else(|_| "?".to_owned()),
         };
         // Never fails on a String.
         let _ = write!(out, "\"{}\" nid={id}", name.escape_debug());
-        if let Some(cpu_ns) = task.cpu_ns() {
+        if let Ok(cpu_ns) = task.cpu_ns() {
             let _ = write!(out, " cpu={}ms", cpu_ns / 1_000_000);
         }
         if let Some(thread) = registered.get(id) {
             let _ = write!(out, " elapsed={}ms", now_ms - thread.started_ms);
         }
-        let state = state(stat.state);
-        let waits_for = waits_for(&task.text("syscall"), &task.text("wchan"));
+        let state = state(activity.state);
+        let waits_for = waits_for(task);
         let _ = writeln!(out, " {state}{waits_for}");
     }
     if threads.len() > THREADS_MAX {
@@ -51,54 +56,27 @@ pub(super) fn thread_dump() -> String {
     out
 }
 
-/// The meaning of the kernel's letter.
-fn state(letter: char) -> &'static str {
-    match letter {
-        'R' => "runnable",
-        'S' => "waiting",
-        'D' => "waiting for a device",
-        'T' | 't' => "stopped",
-        _ => "ending",
+fn state(state: State) -> &'static str {
+    match state {
+        State::Runnable => "runnable",
+        State::Waiting => "waiting",
+        State::WaitingForDevice => "waiting for a device",
+        State::Stopped => "stopped",
+        State::Ended => "ending",
     }
 }
 
-/// The name of the system call, and the kernel's function if it is known.
-fn waits_for(syscall: &str, wchan: &str) -> String {
-    let number = syscall.split(' ').next().and_then(|number| number.trim().parse::<i64>().ok());
-    let mut text = match number {
-        // The thread is in no system call, or the kernel does not say.
-        None | Some(..0) => String::new(),
-        Some(number) => match CALLS.iter().find(|(known, _)| *known == number) {
-            Some((_, name)) => format!(" in {name}"),
-            None => format!(" in system call {number}"),
-        },
-    };
-    let wchan = wchan.trim();
-    if !wchan.is_empty() && wchan != "0" {
-        let _ = write!(text, " ({wchan})"); // Never fails on a String.
+/// The system call and the kernel's function, as far as they are known.
+fn waits_for(task: &Thread) -> String {
+    let mut text = String::new();
+    if let Ok(Some(call)) = task.system_call() {
+        let _ = write!(text, " in {call}"); // Never fails on a String.
+    }
+    if let Ok(Some(function)) = task.kernel_function() {
+        let _ = write!(text, " ({function})"); // Never fails on a String.
     }
     text
 }
-
-/// The system calls in which this server's threads spend their time.
-#[rustfmt::skip]
-const CALLS: [(libc::c_long, &str); 20] = [
-    (libc::SYS_futex, "futex: a lock, a queue or a timer"),
-    (libc::SYS_ppoll, "ppoll"),
-    #[cfg(target_arch = "x86_64")]
-    (libc::SYS_poll, "poll"),
-    #[cfg(not(target_arch = "x86_64"))]
-    (libc::SYS_pselect6, "pselect"),
-    (libc::SYS_epoll_pwait, "epoll_pwait"),
-    (libc::SYS_read, "read"), (libc::SYS_pread64, "pread"),
-    (libc::SYS_write, "write"), (libc::SYS_pwrite64, "pwrite"),
-    (libc::SYS_recvfrom, "recvfrom"), (libc::SYS_recvmsg, "recvmsg"),
-    (libc::SYS_sendto, "sendto"), (libc::SYS_sendmsg, "sendmsg"),
-    (libc::SYS_accept4, "accept"), (libc::SYS_connect, "connect"),
-    (libc::SYS_fdatasync, "fdatasync"), (libc::SYS_fsync, "fsync"),
-    (libc::SYS_fallocate, "fallocate"), (libc::SYS_msync, "msync"),
-    (libc::SYS_openat, "openat"), (libc::SYS_clock_nanosleep, "clock_nanosleep"),
-];
 
 #[cfg(test)]
 mod tests {
@@ -119,13 +97,5 @@ mod tests {
             let line = dump.lines().find(|line| line.starts_with("\"Waits for\\nits end\" nid="));
             line.is_some_and(|line| line.contains("ms waiting"))
         });
-    }
-
-    #[test]
-    fn kernel_thread_states_are_read() {
-        let futex = format!("{} 0x0 0x0 0x7ffd", libc::SYS_futex);
-        assert_eq!(waits_for(&futex, "0"), " in futex: a lock, a queue or a timer");
-        assert_eq!(waits_for("99999 0x0", "pipe_read"), " in system call 99999 (pipe_read)");
-        assert_eq!([waits_for("running\n", "0"), waits_for("-1 0x0 0x0", "")], ["", ""]);
     }
 }

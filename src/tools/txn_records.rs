@@ -2,15 +2,13 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
-
-use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::ToolError;
 use super::java_flags::system_properties;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::os::memory_file::MemoryFile;
 use crate::common::progress::Progress;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{LogScan, RECORD_BYTES_MAX, RawRecord, ScanError};
@@ -45,8 +43,7 @@ impl TxnRecords {
     pub(super) fn open(log: &Path, is_chatty: bool) -> Result<(TxnRecords, FileHeader), ToolError> {
         let name = log.display();
         let copy = copy_of_pipe(log).map_err(|e| ToolError::unexpected(format!("{name}: {e}")))?;
-        let copy_path = copy.as_ref().map(|copy| format!("/proc/self/fd/{}", copy.as_raw_fd()));
-        let path = copy_path.as_ref().map_or(log, Path::new);
+        let path = copy.as_ref().map_or(log, MemoryFile::path);
         let Some((scan, header)) = LogScan::open(&RealDisk, path, record_bytes_max()?)? else {
             return Err(ToolError::unexpected(format!("{name} is empty or has no whole header")));
         };
@@ -65,12 +62,12 @@ impl TxnRecords {
 }
 
 /// The content of a pipe, such as `<(zcat log.1.gz)`, as a file in memory: a scan reads at offsets.
-fn copy_of_pipe(log: &Path) -> io::Result<Option<File>> {
+fn copy_of_pipe(log: &Path) -> io::Result<Option<MemoryFile>> {
     if !fs::metadata(log)?.file_type().is_fifo() {
         return Ok(None);
     }
-    let mut copy = File::from(memfd_create("log", MemfdFlags::CLOEXEC)?);
-    io::copy(&mut File::open(log)?, &mut copy)?;
+    let copy = MemoryFile::new("log")?;
+    io::copy(&mut File::open(log)?, &mut copy.file())?;
     Ok(Some(copy))
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::{Value, json};
-use zabkeeper::common::os::procfs;
+use zabkeeper::common::os::process::Process;
 
 use crate::servers::java_of_the_port;
 use crate::skip::skip;
@@ -100,7 +100,8 @@ fn nothing_stays_after_ctrl_c_or_a_kill() {
         command.env("TMPDIR", dir.path()).process_group(0).stderr(Stdio::null());
         let mut child = command.spawn().unwrap();
         let processes = || {
-            let lines = procfs::processes().map(|(_, one)| one.text("cmdline"));
+            let lines =
+                Process::visible().flat_map(|(_, one)| one.arguments()).map(|all| all.join(" "));
             lines.filter(|line| line.contains(dir.path().to_str().unwrap()))
         };
         wait_for(|| processes().any(|line| line.contains("zoo.cfg")));

@@ -1,6 +1,6 @@
 //! File systems that are frozen, share blocks, or report no size.
 
-use zabkeeper::common::os::procfs::Process;
+use zabkeeper::common::os::process::Process;
 
 use crate::mounts::Mounts;
 use crate::support::outcome::zabkeeper;
@@ -16,16 +16,17 @@ fn a_frozen_file_system_stops_the_log_outside_a_page_fault() {
         mounts.format(kind, "image");
         let server = mounts.start_server(&[]);
         let (process, mut client) = (Process::with_id(server.pid().unwrap()), connect(&server));
-        assert!(process.text("maps").contains("version-2/log.1"), "{kind}: the log is not mapped");
-        let mut threads = process.threads().map(|(_, thread)| thread);
-        let log_thread = threads.find(|thread| thread.name().starts_with("SyncThread")).unwrap();
+        assert!(process.has_mapped("version-2/log.1").unwrap(), "{kind}: the log is not mapped");
+        let mut threads = process.threads().unwrap().map(|(_, thread)| thread);
+        let log_thread = threads
+            .find(|thread| thread.name().is_ok_and(|name| name.starts_with("SyncThread")))
+            .unwrap();
 
         // Nothing may fail before the thaw, because the server could not be killed.
         mounts.run("mountpoint volume; fsfreeze --freeze volume");
         let writer = std::thread::spawn(move || create(&mut client, "/a", b""));
-        let pwrite = format!("{} ", libc::SYS_pwrite64);
-        let waits =
-            wait_until(TIMEOUT, || log_thread.text("syscall").starts_with(&pwrite).then_some(()));
+        let pwrite = Ok(Some("pwrite".to_owned()));
+        let waits = wait_until(TIMEOUT, || (log_thread.system_call() == pwrite).then_some(()));
         let (answer, was_written) = (four_letter_word(server.addr(), "srvr"), writer.is_finished());
         mounts.run("fsfreeze --unfreeze volume");
 

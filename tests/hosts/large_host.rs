@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use zabkeeper::common::os::procfs::Process;
+use zabkeeper::common::os::process::Process;
 use zabkeeper::compare::launch::{Implementation, Server, Setup};
 
 use crate::support::outcome::Outcome;
@@ -39,8 +39,8 @@ fn an_empty_server_stays_small_with_128_processors_and_huge_pages() {
     let setup = Setup::new(&["maxClientCnxns=0", "maxSessionTimeout=120000"], &[]);
     let server = Server::start(&Implementation::Zabkeeper { binary: launcher }, &setup).unwrap();
     let process = Process::with_id(server.pid().unwrap());
-    assert!(process.text("maps").contains("preload.so"));
-    let status = |key| process.status().number(key).unwrap();
+    assert!(process.has_mapped("preload.so").unwrap());
+    let threads = || process.status().thread_count().unwrap();
 
     let mut clients = Vec::from_iter((0..CLIENTS).map(|_| connect(&server)));
     let mut peak_mib = 0;
@@ -48,10 +48,10 @@ fn an_empty_server_stays_small_with_128_processors_and_huge_pages() {
         for (number, client) in clients.iter_mut().enumerate() {
             create(client, &format!("/{round}-{number}"), &[7; 100]).unwrap();
         }
-        peak_mib = peak_mib.max(status("RssAnon:") >> 10);
+        peak_mib = peak_mib.max(process.status().anonymous_bytes().unwrap() >> 20);
     }
     eprintln!("{CLIENTS} clients take {peak_mib} MiB");
     assert!(peak_mib <= ANONYMOUS_MIB_MAX);
-    let idle = wait_until(TIMEOUT, || (status("Threads:") <= IDLE_THREADS_MAX).then_some(()));
-    assert!(idle.is_some(), "{} threads serve idle clients", status("Threads:"));
+    let idle = wait_until(TIMEOUT, || (threads() <= IDLE_THREADS_MAX).then_some(()));
+    assert!(idle.is_some(), "{} threads serve idle clients", threads());
 }

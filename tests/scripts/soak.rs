@@ -7,7 +7,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use zabkeeper::common::os::procfs;
+use zabkeeper::common::os::process::Process;
 
 /// A run whose servers serve. The first round of its seed has a short partition and a kill.
 struct Soak {
@@ -52,7 +52,8 @@ impl Soak {
         self.stdout.read_to_string(&mut output).unwrap();
         assert_eq!(self.child.wait().unwrap().code(), Some(code), "{output}");
         let home = self.home.path().to_str().unwrap();
-        let lines = procfs::processes().map(|(_, one)| one.text("cmdline"));
+        let lines =
+            Process::visible().flat_map(|(_, one)| one.arguments()).map(|all| all.join(" "));
         assert_eq!(Vec::from_iter(lines.filter(|line| line.contains(home))), [""; 0]);
         output
     }

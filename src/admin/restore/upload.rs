@@ -26,7 +26,9 @@ const SESSION_BYTES: u64 = 64;
 /// gone.
 pub(super) fn read(request: &mut Request<'_>, options: TreeOptions) -> io::Result<DataTree> {
     let end = request.end_signal().clone();
-    read_within(request.body(), options, memory::free_bytes() / FREE_MEMORY_DIVISOR, end)
+    // A restore must stay possible on a system that does not tell.
+    let free_bytes = memory::free_bytes().unwrap_or(u64::MAX);
+    read_within(request.body(), options, free_bytes / FREE_MEMORY_DIVISOR, end)
 }
 
 fn read_within(

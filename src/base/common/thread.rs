@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use crate::common::millis::ElapsedMs;
 use crate::common::os::allocator;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::os::process_thread;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::time;
 
@@ -251,7 +252,7 @@ fn spawn_critical_boxed(
 pub struct ThreadInfo {
     /// The whole name.
     pub name: Arc<str>,
-    /// The kernel's thread id, the last part of `/proc/self/task/…`.
+    /// The kernel's thread id.
     pub tid: i32,
     /// The time of its start, by the monotonic clock.
     pub started_ms: ElapsedMs,
@@ -273,7 +274,7 @@ impl Registered {
     fn new(name: &Arc<str>) -> Self {
         // Relaxed: the number only has to be unique and roughly in order of age.
         let key = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
-        let tid = rustix::thread::gettid().as_raw_nonzero().get();
+        let tid = process_thread::own_id();
         let info = ThreadInfo { name: Arc::clone(name), tid, started_ms: time::elapsed_ms() };
         REGISTRY.lock().insert(key, info);
         Self(key)

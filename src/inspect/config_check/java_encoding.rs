@@ -1,11 +1,9 @@
 //! The encoding in which a Java server hashes paths for its digests.
 
-use std::fs;
-
 use super::finding::{Finding, not_checked, note, warning};
 use super::java_process::JavaProcess;
 use crate::common::config::{HostEnvironment, Machine};
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
 
 /// `file.encoding`, as the process tells it, or as its JVM derives it.
 pub(super) fn find(java: &JavaProcess) -> Option<String> {
@@ -19,8 +17,9 @@ pub(super) fn find(java: &JavaProcess) -> Option<String> {
     let values = ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| java.environment.get(name));
     let locale = values.into_iter().flatten().find(|value| !value.is_empty());
     // The C library ignores a locale that is not installed, and maps the files of one that is.
-    let maps = Process::with_id(java.id).text("maps");
-    let is_loaded = maps.contains("/LC_CTYPE") || maps.contains("/locale-archive");
+    let process = Process::with_id(java.id);
+    let is_loaded =
+        process.has_mapped("LC_CTYPE").ok()? || process.has_mapped("locale-archive").ok()?;
     match locale.filter(|locale| is_loaded && !["C", "POSIX"].contains(&locale.as_str())) {
         Some(locale) => Some(locale.split_once('.')?.1.split('@').next()?.to_owned()),
         None => Some("US-ASCII".to_owned()),
@@ -47,7 +46,7 @@ pub(super) fn check(encoding: Option<&str>) -> Option<Finding> {
 
 /// The first number in the JDK's file `release`. Java 8 has the number 1, and its `java` in `jre/bin`.
 fn jdk_version(id: u32) -> Option<u32> {
-    let program = fs::read_link(Process::with_id(id).path("exe")).ok()?;
+    let program = Process::with_id(id).program().ok()?;
     let mut homes = program.ancestors().skip(2).take(2);
     let bytes = homes.find_map(|home| Machine.read_file(&home.join("release")).ok()?)?;
     let version = str::from_utf8(&bytes).ok()?.split_once("JAVA_VERSION=\"")?.1;

@@ -2,7 +2,6 @@
 //! offers, with those of our start.
 
 use std::net::SocketAddr;
-use std::ops::RangeInclusive;
 
 use super::advice::{Advice, service_file};
 use super::finding::{Finding, Fix, error, not_checked, note, warning};
@@ -11,7 +10,7 @@ use super::observation::TRANSFERS;
 use super::ports::Listener;
 use super::release_defaults;
 use crate::common::config::AdminSettings;
-use crate::common::os::procfs;
+use crate::common::os::network;
 
 const ENABLE_ADMIN: &str = "admin.enableServer";
 /// Without it, Debian's package closes the admin port when it replaces Java's.
@@ -188,17 +187,11 @@ impl Ports<'_> {
     fn is_chosen_by_system(&self, port: u16) -> bool {
         port != self.java.admin_port
             && !self.java.names_number(port)
-            && local_port_range().is_some_and(|range| range.contains(&port))
+            && network::ephemeral_ports().is_ok_and(|range| range.contains(&port))
     }
 }
 
 fn is_same_address(one: SocketAddr, other: SocketAddr) -> bool {
     one.ip().to_canonical() == other.ip().to_canonical()
         || (one.ip().is_unspecified() && other.ip().is_unspecified())
-}
-
-fn local_port_range() -> Option<RangeInclusive<u16>> {
-    let text = procfs::text(&procfs::path("sys/net/ipv4/ip_local_port_range"));
-    let mut ends = text.split_whitespace().flat_map(str::parse);
-    Some(ends.next()?..=ends.next()?)
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::names::HostWithDnsTimeout;
 use super::observation::{Entrances, Observation};
@@ -12,7 +13,9 @@ use super::release_defaults::{Release, release_of_jar};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::config::{AdminSettings, HostEnvironment, ServerConfig};
 use crate::common::net::inet_address::InetAddress;
-use crate::common::os::procfs::{self, Process};
+use crate::common::os::answer::Answer;
+use crate::common::os::open_file::{Access, OpenFile, name_before_removal};
+use crate::common::os::process::Process;
 use crate::common::text::java_number::decode_int;
 use crate::common::text::properties;
 use crate::persistence::FileContent;
@@ -48,34 +51,33 @@ pub(super) struct JavaProcess {
 }
 
 impl JavaProcess {
-    /// Reads a server's process; `None` if it is no JVM.
+    /// Reads a server's process; `None` if it is no JVM, or if even its arguments are hidden.
     pub(super) fn read(id: u32) -> Option<JavaProcess> {
         let process = Process::with_id(id);
-        let arguments = split(process.text("cmdline").as_bytes());
+        let arguments = process.arguments().ok()?;
         let (program, arguments) = arguments.split_first()?;
         let is_main = |argument: &String| argument.starts_with("org.apache.zookeeper.server.");
         if !Path::new(program).ends_with("java") && !arguments.iter().any(is_main) {
             return None;
         }
         let mut unread = Vec::new();
-        let (variables, directory) = private_parts(&process).unwrap_or_else(|error| {
+        let (environment, directory) = private_parts(&process).unwrap_or_else(|error| {
             unread.push(format!(
                 "its environment and its open files: {error}. Run this as its user, or as root"
             ));
-            (Vec::new(), PathBuf::new())
+            (BTreeMap::new(), PathBuf::new())
         });
-        let pairs = variables.iter().filter_map(|variable| variable.split_once('='));
-        let environment = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let (flags, errors) = JvmFlags::of_jvm(arguments, &environment, &directory);
         unread.extend(errors.iter().map(ToString::to_string));
         let keys = arguments.last().and_then(|file| keys_of(&directory.join(file)));
-        let (keys, written_files) = (keys.unwrap_or_default(), written_files(&process));
+        let keys = keys.unwrap_or_default();
+        let written_files = written_files(&process);
         let has_file_changed =
             arguments.last().and_then(|file| is_newer(&directory.join(file), &process))
                 == Some(true);
         Some(JavaProcess {
             id,
-            user: process.status().number("Uid:"),
+            user: process.status().user().ok(),
             seen: Observation::default(),
             admin_port: 0,
             open_log: open_log(&process),
@@ -135,9 +137,12 @@ impl JavaProcess {
     /// Whether its absolute `path` is the file that we call `ours`. It may run in a container.
     pub(super) fn is_same_file(&self, path: &Path, ours: &Path) -> bool {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-        let inside =
-            Process::with_id(self.id).path("root").join(path.strip_prefix("/").unwrap_or(path));
-        identity(&inside).or_else(|| identity(path)).is_some_and(|it| Some(it) == identity(ours))
+        let inside = Process::with_id(self.id).resolve(path).ok();
+        inside
+            .as_deref()
+            .and_then(identity)
+            .or_else(|| identity(path))
+            .is_some_and(|it| Some(it) == identity(ours))
     }
 }
 
@@ -162,26 +167,24 @@ impl HostEnvironment for JavaProcess {
 
 /// An open file has its real name, also if the class path has a wildcard or a link.
 fn release(process: &Process, arguments: &[String]) -> Option<Release> {
-    let mut open = process.descriptors().into_iter().flatten().flat_map(fs::read_link);
-    open.find_map(|file| release_of_jar(file.to_str()?.trim_end_matches(" (deleted)")))
+    let files = process.open_files().into_iter().flatten();
+    let mut names = files.flat_map(|file| file.name());
+    names
+        .find_map(|name| release_of_jar(name_before_removal(&name).to_str()?))
         .or_else(|| arguments.iter().flat_map(|it| it.split(':')).find_map(release_of_jar))
 }
 
 /// Only the same user and root may read these.
-fn private_parts(process: &Process) -> io::Result<(Vec<String>, PathBuf)> {
-    Ok((split(&fs::read(process.path("environ"))?), fs::read_link(process.path("cwd"))?))
+fn private_parts(process: &Process) -> Answer<(BTreeMap<String, String>, PathBuf)> {
+    Ok((process.environment()?, process.working_directory()?))
 }
 
 fn is_newer(file: &Path, process: &Process) -> Option<bool> {
     // Both times are rounded to ticks of 10 ms. A JVM takes longer than this to reach its file.
-    const MARGIN_S: f64 = 0.05;
-    let uptime_s: f64 = procfs::text(&procfs::path("uptime")).split(' ').next()?.parse().ok()?;
-    let age = fs::metadata(file).ok()?.modified().ok()?.elapsed().ok()?;
-    Some(uptime_s - age.as_secs_f64() > process.stat()?.started as f64 / 100.0 + MARGIN_S)
-}
-
-fn split(bytes: &[u8]) -> Vec<String> {
-    String::from_utf8_lossy(bytes).split_terminator('\0').map(str::to_owned).collect()
+    const MARGIN: Duration = Duration::from_millis(50);
+    let process_age = process.age().ok()?;
+    let file_age = fs::metadata(file).ok()?.modified().ok()?.elapsed().ok()?;
+    Some(file_age < process_age.saturating_sub(MARGIN))
 }
 
 fn keys_of(file: &Path) -> Option<BTreeMap<String, String>> {
@@ -189,20 +192,20 @@ fn keys_of(file: &Path) -> Option<BTreeMap<String, String>> {
     properties::load(&fs::read(file).ok()?).ok()
 }
 
-/// The link has the rights with which the file was opened. Java opens its logs for writing only.
-fn written_links(process: &Process) -> impl Iterator<Item = PathBuf> {
-    process.descriptors().into_iter().flatten().filter(|link| {
-        link.is_file() && fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o600 == 0o200)
-    })
+/// Java opens its logs for writing only. If the files are hidden, [`JavaProcess::unread`] says so.
+fn logs(process: &Process) -> impl Iterator<Item = OpenFile> {
+    let write_only = Access { reads: false, writes: true };
+    let files = process.open_files().into_iter().flatten();
+    files.filter(move |file| file.alias().is_file() && file.access() == Ok(write_only))
 }
 
 fn written_files(process: &Process) -> BTreeSet<PathBuf> {
-    let links = written_links(process).filter(|link| !link.ends_with("1") && !link.ends_with("2"));
-    links.filter(|link| !is_txn_log(link)).filter_map(|link| fs::read_link(link).ok()).collect()
+    let files = logs(process).filter(|file| !file.is_standard_output_or_error());
+    files.filter(|file| !is_txn_log(file.alias())).flat_map(|file| file.name()).collect()
 }
 
 fn open_log(process: &Process) -> Option<PathBuf> {
-    fs::read_link(written_links(process).find(|link| is_txn_log(link))?).ok()
+    logs(process).find(|file| is_txn_log(file.alias()))?.name().ok()
 }
 
 /// One that was moved out of its directory must not be taken for a log of text.

@@ -1,12 +1,8 @@
 //! The system's limits of files, threads and memory mappings: whether they suffice for the clients.
 //! Each client takes a file, and a thread while it is busy.
 
-use std::path::Path;
-
-use rustix::process::{Resource, getrlimit};
-
 use super::finding::{Finding, error, note, warning};
-use crate::common::os::procfs::{self, Process};
+use crate::common::os::{file_limit, thread_limit};
 
 /// A thread with its stack takes so many memory mappings.
 const MAPPINGS_PER_THREAD: u64 = 4;
@@ -50,41 +46,20 @@ fn limits() -> Vec<Limit> {
     // The server raises the first one to its maximum. The other counts all threads of the user, but
     // not those of root.
     let is_root = rustix::process::geteuid().is_root();
-    let processes = getrlimit(Resource::Nproc).current.filter(|_| !is_root);
+    let processes = thread_limit::of_user().filter(|_| !is_root);
     let found = [
-        ("the limit of open files (ulimit -Hn)", getrlimit(Resource::Nofile).maximum, 1),
+        ("the limit of open files (ulimit -Hn)", file_limit::maximum(), 1),
         ("the limit of processes (ulimit -u)", processes, 1),
-        ("kernel.threads-max", procfs::number(&procfs::path("sys/kernel/threads-max")), 1),
-        ("kernel.pid_max", procfs::number(&procfs::path("sys/kernel/pid_max")), 1),
-        ("pids.max of the control group", control_group_pids(), 1),
-        (
-            "vm.max_map_count",
-            procfs::number(&procfs::path("sys/vm/max_map_count")),
-            MAPPINGS_PER_THREAD,
-        ),
+        ("kernel.threads-max", thread_limit::of_machine().ok(), 1),
+        ("kernel.pid_max", thread_limit::ids_max().ok(), 1),
+        ("pids.max of the control group", thread_limit::of_control_groups(), 1),
+        ("vm.max_map_count", thread_limit::mappings_max().ok(), MAPPINGS_PER_THREAD),
     ];
     let limit = |(name, value, per_client): (&str, Option<u64>, u64)| {
         let value = value?;
         Some(Limit { name: format!("{name} is {value}"), clients: value / per_client })
     };
     found.into_iter().filter_map(limit).collect()
-}
-
-/// The lowest limit from this process's control group up to the root.
-fn control_group_pids() -> Option<u64> {
-    let groups = Process::own().text("cgroup");
-    let lowest = |line: &str| {
-        let (root, group) = match line.split_once("::") {
-            Some((_, group)) => ("/sys/fs/cgroup", group),
-            None => ("/sys/fs/cgroup/pids", line.split_once(":pids:")?.1),
-        };
-        // A namespace may hide the parents. Then only the root exists.
-        let parents = Path::new(group).ancestors();
-        let dirs =
-            parents.filter_map(|dir| Some(Path::new(root).join(dir.strip_prefix("/").ok()?)));
-        dirs.filter_map(|dir| procfs::number(&dir.join("pids.max"))).min()
-    };
-    groups.lines().filter_map(lowest).min()
 }
 
 #[cfg(test)]

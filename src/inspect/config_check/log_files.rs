@@ -9,7 +9,7 @@ use roxmltree::{Document, Node, ParsingOptions};
 use super::finding::{Finding, warning};
 use super::start_files;
 use crate::common::config::{HostEnvironment, Machine, ServerConfig, SystemProperties};
-use crate::common::os::procfs::Process;
+use crate::common::os::open_file::OpenFile;
 use crate::common::text::{properties, shell, text_file};
 
 /// Java finds these beside `zoo.cfg`, whose directory is on its class path.
@@ -45,8 +45,8 @@ pub(super) fn check(server: &ServerConfig, conf: Option<&Path>) -> Vec<Finding> 
     if paths.is_empty() {
         paths.extend(conf.iter().flat_map(|conf| NAMES.map(|name| conf.with_file_name(name))));
     }
-    let output =
-        start_files::log_file().unwrap_or(Process::own().descriptor(1)).canonicalize().ok();
+    let output = start_files::log_file().or_else(|| OpenFile::own(std::io::stdout()).name().ok());
+    let output = output.and_then(|file| file.canonicalize().ok());
     let mut findings = Vec::new();
     for path in paths {
         // Java gets no files out of a malformed one either.

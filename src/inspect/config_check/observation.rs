@@ -4,7 +4,6 @@
 //! and operators. A port of the quorum would take them for a member's packets.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -15,8 +14,7 @@ use super::release_defaults::{self, Release};
 use crate::common::config::ServerConfig;
 use crate::common::net::http_exchange::HttpRequest;
 use crate::common::net::wire::Wire;
-use crate::common::os::procfs::Process;
-use crate::port_owner::listening_addresses;
+use crate::common::os::process::Process;
 
 /// Besides `srvr`. The other words reset something, or visit all watches or sessions.
 const CHEAP_WORDS: [&str; 9] =
@@ -74,11 +72,10 @@ impl Entrances {
 impl Observation {
     pub(super) fn of(id: u32, entrances: &Entrances) -> Observation {
         let process = Process::with_id(id);
-        let listeners = listening_addresses(&process);
+        let Ok(listeners) = process.listening_addresses() else { return Observation::default() };
         let mut seen = Observation { listeners, ..Observation::default() };
         // In another network, the same address belongs to another program.
-        let network = |process: &Process| fs::read_link(process.path("ns/net")).ok();
-        if network(&process) != network(&Process::own()) {
+        if process.shares_our_network() != Ok(true) {
             return seen;
         }
         if let Some(address) = seen.address_of(entrances.client_port) {

@@ -31,8 +31,8 @@ impl Server {
         let mut readings = 0;
         loop {
             let mut contents = Contents::read(&place);
-            if !is_asked {
-                place.why_no_tree = lack_of_memory(contents.tree_bytes(), memory::free_bytes());
+            if !is_asked && let Ok(free_bytes) = memory::free_bytes() {
+                place.why_no_tree = lack_of_memory(contents.tree_bytes(), free_bytes);
             }
             let trial = Trial::run(&place, &Preparation::default());
             readings += 1;

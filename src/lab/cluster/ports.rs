@@ -1,11 +1,11 @@
 //! Ports for new nodes.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
 
 use super::error::{Result, failed, refused};
+use crate::common::os::network;
 
 /// Where blocks of ports begin: below the ports that the system gives to outgoing connections, so that
 /// a stopped node finds its own free again.
@@ -31,11 +31,9 @@ impl Iterator for Unused {
 
 /// Reserves a block of ports.
 pub(super) fn unused() -> Result<Unused> {
-    let mut used = BTreeSet::new();
-    // A kernel may lack IPv6. Without either table, the start of the node shows a collision.
-    for table in ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(fs::read_to_string) {
-        used.extend(table.lines().filter_map(local_port));
-    }
+    // If the system does not tell, the start of the node shows a collision.
+    let sockets = network::tcp_sockets().unwrap_or_default();
+    let used = BTreeSet::from_iter(sockets.iter().map(|socket| socket.address.port()));
     // Nothing shows the ports of a cluster that is stopped. Random ones are seldom the same.
     let mut random = [0; 2];
     getrandom::getrandom(&mut random).map_err(failed)?;
@@ -68,11 +66,6 @@ fn blocks(used: &BTreeSet<u16>, random: u16) -> Vec<u16> {
 pub(super) fn check_free(port: u16) -> Result {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     listener.map(drop).map_err(|error| refused(format!("port {port} is not available: {error}")))
-}
-
-fn local_port(line: &str) -> Option<u16> {
-    let (_, port) = line.split_whitespace().nth(1)?.split_once(':')?;
-    u16::from_str_radix(port, 16).ok()
 }
 
 #[cfg(test)]

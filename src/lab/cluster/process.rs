@@ -16,7 +16,8 @@ use rustix::process::{Pid, Signal, kill_process, setsid};
 
 use super::directory;
 use super::error::{ClusterError, Result, at, failed};
-use crate::common::os::procfs::{self, Stat};
+use crate::common::os::process as os;
+use crate::common::os::process_status::State;
 
 /// The least time that a process gets to end.
 const END_TIMEOUT_MIN: Duration = Duration::from_secs(30);
@@ -40,19 +41,26 @@ pub(super) fn find(folder: &Path) -> Option<Process> {
     }
     let (pid, started) = text.trim().split_once(' ')?;
     let pid = Pid::from_raw(pid.parse().ok().filter(|pid| *pid > 1)?)?;
-    let stat = stat_of(pid).filter(|stat| started.parse() == Ok(stat.started))?;
+    let activity = inspect(pid).activity().ok()?;
+    if started.parse() != Ok(activity.started_ticks) {
+        return None;
+    }
     // The ports stay open until the last thread has ended.
-    let has_ended = matches!(stat.state, 'Z' | 'X') && stat.threads <= 1;
-    (!has_ended).then_some(Process { pid, is_paused: matches!(stat.state, 'T' | 't') })
+    if activity.state == State::Ended && activity.threads <= 1 {
+        return None;
+    }
+    Some(Process { pid, is_paused: activity.state == State::Stopped })
 }
 
+/// The content of the file `boot`. It is empty if the system does not tell, and the start time
+/// then decides alone.
 fn boot_id() -> String {
-    procfs::text(&procfs::path("sys/kernel/random/boot_id"))
+    os::boot_id().map(|id| id + "\n").unwrap_or_default()
 }
 
 /// The binary that runs this command.
 pub(super) fn own_binary() -> Result<PathBuf> {
-    std::env::current_exe().map_err(at("/proc/self/exe"))
+    std::env::current_exe().map_err(|error| failed(format!("cannot find this program: {error}")))
 }
 
 /// Starts the program of `command` with its arguments and variables, detached from the terminal.
@@ -73,10 +81,14 @@ pub(super) fn spawn(folder: &Path, command: &Command) -> Result {
         .stderr(log)
         .spawn()
         .map_err(at(command.get_program()))?;
-    let stat = stat_of(Pid::from_child(&child)).ok_or_else(|| failed("/proc is not mounted"));
-    let written = stat.and_then(|stat| {
+    let activity = os::Process::with_id(child.id()).activity();
+    let activity = activity.map_err(|reason| failed(format!("the new process: {reason}")));
+    let written = activity.and_then(|activity| {
         directory::write(folder.join("boot"), &boot_id())?;
-        directory::write(folder.join("pid"), &format!("{} {}\n", child.id(), stat.started))
+        directory::write(
+            folder.join("pid"),
+            &format!("{} {}\n", child.id(), activity.started_ticks),
+        )
     });
     if written.is_err() {
         let _ = child.kill(); // No later command could find it. It may have ended already.
@@ -136,6 +148,6 @@ pub(crate) fn log_tail(folder: &Path) -> String {
     format!("the end of {}:\n{}", path.display(), lines.join("\n"))
 }
 
-fn stat_of(pid: Pid) -> Option<Stat> {
-    procfs::Process::with_id(pid.as_raw_nonzero().get().unsigned_abs()).stat()
+fn inspect(pid: Pid) -> os::Process {
+    os::Process::with_id(pid.as_raw_nonzero().get().unsigned_abs())
 }

@@ -65,10 +65,9 @@ pub(crate) fn isolate_network() -> io::Result<()> {
             (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
         // SAFETY: only `UnshareFlags::FILES` could invalidate descriptors.
         unsafe { unshare_unsafe(UnshareFlags::NEWUSER | UnshareFlags::NEWNET) }?;
-        let own = crate::common::os::procfs::Process::own();
-        std::fs::write(own.path("setgroups"), "deny")?;
-        std::fs::write(own.path("uid_map"), format!("{user} {user} 1"))?;
-        std::fs::write(own.path("gid_map"), format!("{group} {group} 1"))?;
+        std::fs::write("/proc/self/setgroups", "deny")?;
+        std::fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
+        std::fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?;
     }
     let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None)?;
     // SAFETY: all fields are integers or raw pointers, for which zero is valid.

@@ -1,6 +1,5 @@
 //! What the process of the running Java server shows: its release, its flags and its open logs.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,7 +9,9 @@ use anyhow::{Context, ensure};
 use crate::cluster::{JavaServer, find_program};
 use crate::common::config::jvm_flags::JvmFlags;
 use crate::common::config::parse_bytes;
-use crate::common::os::procfs::Process;
+use crate::common::os::open_file::{OpenFile, name_before_removal};
+use crate::common::os::process::Process;
+use crate::common::os::process_thread::Thread;
 use crate::persistence::FileContent;
 use crate::persistence::file_names::find_logs;
 use crate::persistence::real_disk::RealDisk;
@@ -25,13 +26,10 @@ pub(super) struct LiveJava {
 impl LiveJava {
     pub(super) fn read(id: u32) -> anyhow::Result<LiveJava> {
         let process = Process::with_id(id);
-        let directory = fs::read_link(process.path("cwd"))
-            .with_context(|| format!("run this as the user of Java's server, process {id}"))?;
-        let words = |file| Vec::from_iter(process.text(file).split('\0').map(str::to_owned));
-        let (arguments, variables) = (words("cmdline"), words("environ"));
-        let pairs = variables.iter().filter_map(|variable| variable.split_once('='));
-        let environment =
-            BTreeMap::from_iter(pairs.map(|(name, it)| (name.to_owned(), it.to_owned())));
+        let advice = || format!("run this as the user of Java's server, process {id}");
+        let directory = process.working_directory().with_context(advice)?;
+        let arguments = process.arguments().with_context(advice)?;
+        let environment = process.environment().with_context(advice)?;
         // `check-config` reports the flags that cannot be read.
         let (flags, _) = JvmFlags::of_jvm(&arguments, &environment, &directory);
         let is_option =
@@ -44,9 +42,11 @@ impl LiveJava {
     /// Its JVM and its jars. The directories of its class path stay out, because their settings name
     /// the live server's log files.
     pub(super) fn release(&self, not_checked: &mut Vec<String>) -> anyhow::Result<JavaServer> {
+        let java_user = self.process.status().user().context("the user of Java's server")?;
+        let own_user = Thread::own().status().user().context("the user of this command")?;
         // Otherwise any user could make root run a program.
         ensure!(
-            self.process.status().number("Uid:") == Process::own_thread().status().number("Uid:"),
+            java_user == own_user,
             "Java's server belongs to another user. Run this as that user, or as root with --user NAME"
         );
         let mut jars = Vec::new();
@@ -58,7 +58,7 @@ impl LiveJava {
             }
         }
         jars.retain(|jar| jar.extension().is_some_and(|it| it == "jar") && jar.is_file());
-        let mut java = fs::read_link(self.process.path("exe"))?;
+        let mut java = self.process.program().context("the JVM of the running server")?;
         if !java.is_file() {
             java = self.updated_jvm(&java).context(
                 "the JVM of the running server was removed. Put another `java` on the PATH",
@@ -75,13 +75,13 @@ impl LiveJava {
         Ok(JavaServer::of_jars(java, &jars))
     }
 
-    /// The JVM that a restart would use. `removed` is the link `exe`, to which the kernel adds a mark.
+    /// The JVM that a restart would use in the place of the `removed` one.
     fn updated_jvm(&self, removed: &Path) -> Option<PathBuf> {
-        let removed = removed.to_string_lossy();
-        let arguments = self.process.text("cmdline");
+        let arguments = self.process.arguments().ok()?;
         // The directory of a JDK may have its version in its name.
-        let called = arguments.split('\0').next().filter(|program| program.starts_with('/'));
-        let names = [removed.strip_suffix(" (deleted)"), called, Some("java")];
+        let called =
+            arguments.first().map(String::as_str).filter(|program| program.starts_with('/'));
+        let names = [name_before_removal(removed).to_str(), called, Some("java")];
         names.into_iter().flatten().find_map(find_program)
     }
 
@@ -94,11 +94,9 @@ impl LiveJava {
     /// A log in `log_dir` that is shorter than what it has written, as after logrotate's `copytruncate`.
     pub(super) fn truncated_log(&self, log_dir: &Path) -> Option<PathBuf> {
         let logs = find_logs(&RealDisk, &log_dir.canonicalize().ok()?).ok()?;
-        self.process.descriptors()?.find_map(|link| {
-            let path =
-                fs::read_link(&link).ok().filter(|path| logs.iter().any(|it| it.path == *path))?;
-            let info = self.process.text(&format!("fdinfo/{}", link.file_name()?.display()));
-            let position: u64 = info.lines().next()?.strip_prefix("pos:")?.trim().parse().ok()?;
+        self.process.open_files().ok()?.find_map(|file| {
+            let path = file.name().ok().filter(|path| logs.iter().any(|it| it.path == *path))?;
+            let position = file.position().ok()?;
             (fs::metadata(&path).ok()?.len() < position).then_some(path)
         })
     }
@@ -106,16 +104,16 @@ impl LiveJava {
     /// A transaction log that it writes, and that is no longer in `log_dir`. No file shows that loss.
     pub(super) fn lost_log(&self, log_dir: &Path) -> Option<PathBuf> {
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-        let is_written_log = |link: &PathBuf| {
-            link.is_file()
-                && fs::symlink_metadata(link).is_ok_and(|link| link.mode() & 0o200 != 0)
-                && matches!(FileContent::of(&RealDisk, link), Ok(FileContent::Log))
+        let is_written_log = |file: &OpenFile| {
+            file.alias().is_file()
+                && file.access().is_ok_and(|access| access.writes)
+                && matches!(FileContent::of(&RealDisk, file.alias()), Ok(FileContent::Log))
         };
-        self.process.descriptors()?.filter(is_written_log).find_map(|link| {
-            let open = identity(&link)?;
+        self.process.open_files().ok()?.filter(is_written_log).find_map(|file| {
+            let open = identity(file.alias())?;
             let logs = find_logs(&RealDisk, log_dir).ok()?;
             let is_there = logs.iter().rev().any(|log| identity(&log.path) == Some(open));
-            fs::read_link(link).ok().filter(|_| !is_there)
+            file.name().ok().filter(|_| !is_there)
         })
     }
 }

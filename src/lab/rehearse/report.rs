@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
 use crate::common::text::table::aligned;
 
 /// The exit code of a rehearsal that could not run.
@@ -214,7 +214,7 @@ impl Report {
             "accepted": self.accepted,
             "lines_to_add": self.lines_to_add,
             "not_checked": self.all_not_checked(),
-            "own_peak_bytes": Process::own().status().number("VmHWM:").map(|kib| kib << 10),
+            "own_peak_bytes": Process::own().status().peak_resident_bytes().ok(),
         })
     }
 }

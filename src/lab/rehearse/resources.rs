@@ -5,8 +5,7 @@ use std::path::Path;
 use anyhow::ensure;
 
 use crate::common::os::disk_space::DiskSpace;
-use crate::common::os::memory;
-use crate::common::os::procfs::Process;
+use crate::common::os::{memory, priority};
 
 /// What stays free, of disk and of memory.
 const RESERVE_BYTES: u64 = 256 << 20;
@@ -25,13 +24,14 @@ const NICENESS: i32 = 10;
 pub(super) fn yield_to_the_server() {
     // The checks below protect the server even if a sandbox forbids these.
     let _ = rustix::process::nice(NICENESS);
-    let _ = std::fs::write(Process::own().path("oom_score_adj"), "1000");
+    let _ = priority::be_killed_first();
 }
 
 /// Fails unless there is room for files of `bytes` in `dir`.
 pub(super) fn check_disk(dir: &Path, bytes: u64) -> anyhow::Result<()> {
-    let free = DiskSpace::at(dir).map_or(u64::MAX, |disk| disk.free_bytes);
-    let (needed, free) = ((bytes + RESERVE_BYTES) >> 20, free >> 20);
+    let free_bytes = DiskSpace::at(dir).map_or(u64::MAX, |disk| disk.free_bytes);
+    let needed = (bytes + RESERVE_BYTES) >> 20;
+    let free = free_bytes >> 20;
     ensure!(
         needed <= free,
         "the copies need {needed} MiB of disk, and {free} MiB are free. Choose another --work-dir"
@@ -45,7 +45,10 @@ fn in_memory(dir: &Path, bytes: u64) -> anyhow::Result<u64> {
 
 /// Fails unless `bytes` of memory are free.
 pub(super) fn check_memory(bytes: u64) -> anyhow::Result<()> {
-    let (needed, free) = ((bytes + RESERVE_BYTES) >> 20, memory::free_bytes() >> 20);
+    // If the system does not tell, `yield_to_the_server` is the only protection.
+    let Ok(free_bytes) = memory::free_bytes() else { return Ok(()) };
+    let needed = (bytes + RESERVE_BYTES) >> 20;
+    let free = free_bytes >> 20;
     ensure!(
         needed <= free,
         "the copies need {needed} MiB of memory, and {free} MiB are free. Take a backup, and \

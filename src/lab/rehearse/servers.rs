@@ -10,7 +10,7 @@ use super::data_files::State;
 use super::report::Start;
 use super::settings::SESSION_TIMEOUT_MS;
 use crate::client::{ZooKeeper, four_letter_word};
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
 use crate::compare::launch::{Implementation, LaunchError, Server, Setup};
 use crate::status::verdict::srvr_field;
 
@@ -68,8 +68,8 @@ pub(super) fn start(
         other => other.into(),
     })?;
     let time = begun.elapsed();
-    let resident_kib = server.pid().and_then(|id| Process::with_id(id).status().number("VmRSS:"));
-    let resident_bytes = resident_kib.unwrap_or(0) << 10;
+    let resident = server.pid().and_then(|id| Process::with_id(id).status().resident_bytes().ok());
+    let resident_bytes = resident.unwrap_or(0);
     Ok((server, Start { server: kind.to_string(), version: kind.version(), time, resident_bytes }))
 }
 

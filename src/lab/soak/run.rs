@@ -17,7 +17,8 @@ use super::load;
 use super::report::{Member, Report, Verdict};
 use super::schedule::{Fault, Kind, NodeId, RoundSchedule, Schedule};
 use super::servers::{Servers, Status, list};
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
+use crate::common::os::process_status::State;
 use crate::fault::Disks;
 use crate::workload::{Conditions, Counts, Plan, Round, check, delete_subtree, verify_final_state};
 
@@ -286,11 +287,12 @@ impl Soak<'_> {
             let pid = self.status.nodes.get(id).and_then(|node| node.pid);
             let process = Process::with_id(pid.ok_or_else(|| ended(*id))?);
             let status = process.status();
-            let resident = status.number("RssAnon:").or(status.number("VmRSS:"));
+            let resident = status.anonymous_bytes().or(status.resident_bytes());
+            let swapped = status.swapped_bytes().unwrap_or(0);
             let samples = [
-                resident.map(|kib| kib + status.number("VmSwap:").unwrap_or(0)),
-                process.descriptors().map(|links| links.count() as u64),
-                status.number("Threads:"),
+                resident.ok().map(|bytes| (bytes + swapped) >> 10),
+                process.open_files().ok().map(|files| files.count() as u64),
+                status.thread_count().ok(),
                 Some(member.files.data_kib()),
             ];
             for (series, sample) in member.series.iter_mut().zip(samples) {
@@ -345,8 +347,8 @@ impl Soak<'_> {
             check_log(*id, files)?;
         }
         for (id, node) in &self.status.nodes {
-            let stat = node.pid.and_then(|pid| Process::with_id(pid).stat());
-            if stat.is_none_or(|stat| matches!(stat.state, 'Z' | 'X')) {
+            let activity = node.pid.and_then(|pid| Process::with_id(pid).activity().ok());
+            if activity.is_none_or(|activity| activity.state == State::Ended) {
                 return Err(ended(*id));
             }
         }

@@ -1,7 +1,8 @@
 //! The process and its machine (`Environment`), with Java's keys. Those of the JVM have the nearest
 //! equivalent.
 
-use crate::common::os::procfs;
+use crate::common::os::answer::Answer;
+use crate::common::os::memory;
 use crate::common::os::user::name_and_home;
 use crate::version;
 
@@ -14,7 +15,7 @@ pub fn environment() -> Vec<(&'static str, String)> {
     };
     let uname = rustix::system::uname();
     let text = |text: &std::ffi::CStr| text.to_string_lossy().into_owned();
-    let memory = Memory::read();
+    let memory = memory::of_machine(); // There is no separate heap limit.
     let (user, home) = name_and_home().unwrap_or_else(|| (variable("USER"), variable("HOME")));
     vec![
         ("zookeeper.version", version::full()),
@@ -32,9 +33,9 @@ pub fn environment() -> Vec<(&'static str, String)> {
         ("user.name", user),
         ("user.home", home),
         ("user.dir", path(std::env::current_dir())),
-        ("os.memory.free", format!("{}MB", memory.free_kb / 1024)),
-        ("os.memory.max", format!("{}MB", memory.total_kb / 1024)),
-        ("os.memory.total", format!("{}MB", memory.total_kb / 1024)),
+        ("os.memory.free", megabytes(memory.free_bytes)),
+        ("os.memory.max", megabytes(memory.limit_bytes)),
+        ("os.memory.total", megabytes(memory.limit_bytes)),
     ]
 }
 
@@ -51,19 +52,7 @@ fn java_arch() -> String {
     }
 }
 
-/// The machine's memory. There is no separate heap limit.
-#[derive(Default)]
-struct Memory {
-    free_kb: u64,
-    total_kb: u64,
-}
-
-impl Memory {
-    fn read() -> Memory {
-        let meminfo = procfs::meminfo();
-        Memory {
-            free_kb: meminfo.number("MemAvailable:").unwrap_or(0),
-            total_kb: meminfo.number("MemTotal:").unwrap_or(0),
-        }
-    }
+/// Scripts expect a number here, so an unknown amount is 0.
+fn megabytes(bytes: Answer<u64>) -> String {
+    format!("{}MB", bytes.unwrap_or(0) >> 20)
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
 use crate::common::os::file_limit;
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
 use crate::metrics::{Gauges, Member, MetricValue, limit_keys};
 use crate::report::top_report::{MEASURES, heaviest, recent_samples};
 use crate::report::{MemoryReport, timings};
@@ -130,7 +130,7 @@ fn own(gauges: &Gauges, server: &Weak<ZooKeeperServer>) {
 }
 
 fn open_files() -> i64 {
-    Process::own().descriptors().map_or(-1, |entries| entries.count() as i64)
+    Process::own().open_files().map_or(-1, |entries| entries.count() as i64)
 }
 
 fn max_files() -> i64 {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use zabkeeper::common::os::procfs::Process;
+use zabkeeper::common::os::process::Process;
 
 use super::{Cluster, WAIT, column, expect};
 
@@ -137,7 +137,7 @@ fn a_process_with_the_id_and_start_time_of_an_earlier_boot_gets_no_signal() {
     cluster.run("start -n 1");
     cluster.run("stop");
     let mut other = Command::new("sleep").arg("600").spawn().unwrap();
-    let started = Process::with_id(other.id()).stat().unwrap().started;
+    let started = Process::with_id(other.id()).activity().unwrap().started_ticks;
     fs::write(cluster.dir().join("1/pid"), format!("{} {started}\n", other.id())).unwrap();
     fs::write(cluster.dir().join("1/boot"), "an earlier one\n").unwrap();
     cluster.run("stop");

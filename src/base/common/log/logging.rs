@@ -26,7 +26,7 @@ use crate::common::log::log_levels::{LogLevels, parse_level};
 use crate::common::log::log_line::{Origin, json_line, text_line};
 use crate::common::log::log_writer::{LogTarget, LogWriter};
 use crate::common::log::rolling_file::{Reopener, RollingFile};
-use crate::common::os::procfs::Process;
+use crate::common::os::open_file::OpenFile;
 use crate::common::time;
 use crate::proto::ServerId;
 
@@ -261,7 +261,7 @@ fn log_panic(info: &PanicHookInfo<'_>) {
 }
 
 fn log_file() -> Option<PathBuf> {
-    let path = std::fs::read_link(Process::own().descriptor(1)).ok()?;
+    let path = OpenFile::own(rustix::stdio::stdout()).name().ok()?;
     path.is_file().then_some(path)
 }
 
@@ -281,8 +281,8 @@ pub fn reopen() -> std::io::Result<Option<PathBuf>> {
 
 /// Makes `file` the standard output, and standard error as well if both were the same.
 fn redirect(file: &File) -> std::io::Result<()> {
-    let target = |fd| std::fs::read_link(Process::own().descriptor(fd)).ok();
-    let has_errors = target(1).is_some_and(|out| Some(out) == target(2));
+    let output = OpenFile::own(rustix::stdio::stdout()).name();
+    let has_errors = output.is_ok() && output == OpenFile::own(rustix::stdio::stderr()).name();
     rustix::stdio::dup2_stdout(file)?;
     if has_errors {
         rustix::stdio::dup2_stderr(file)?;

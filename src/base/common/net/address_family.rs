@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::OnceLock;
 
+use crate::common::os::network;
+
 /// The system property that turns IPv6 off.
 pub const IPV4_STACK: &str = "java.net.preferIPv4Stack";
 /// The system property that orders the addresses of a name.
@@ -41,7 +43,7 @@ impl AddressFamily {
     /// Makes it the choice of this process. Only the first one that is not the default counts.
     pub fn install(self) {
         // Java makes this test too, so that the flag does no harm on a machine without IPv6.
-        let has_ipv6 = || std::fs::read("/proc/net/if_inet6").is_ok_and(|list| !list.is_empty());
+        let has_ipv6 = || network::has_ipv6() == Ok(true);
         if self == Self::Ipv4Only || (self != Self::Ipv4First && has_ipv6()) {
             INSTALLED.get_or_init(|| self);
         }

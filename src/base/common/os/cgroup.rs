@@ -8,7 +8,8 @@ use super::procfs;
 /// The folders that may hold limits of `controller`, from the process's own group upwards: those of
 /// version 2, then those of version 1. `root` is the root of the file system.
 pub(super) fn folders(root: &Path, controller: &str) -> Vec<PathBuf> {
-    let groups = procfs::text(&root.join("proc/self/cgroup"));
+    // If the own group is unknown, the limits of the top group still apply.
+    let groups = procfs::text(root.join("proc/self/cgroup")).unwrap_or_default();
     let of_version = |controller: &str| {
         // The lines are `id:controllers:path`, without controllers in version 2.
         let mut lines = groups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::answer::Answer;
 use super::cgroup;
 use super::procfs::{self, Fields};
 
@@ -27,48 +28,70 @@ const VERSIONS: [Version; 2] = [
     },
 ];
 
-/// The bytes that this process can still allocate. `u64::MAX` if the system does not tell.
-pub fn free_bytes() -> u64 {
+/// The bytes that this process can still allocate.
+pub fn free_bytes() -> Answer<u64> {
     Memory::read(Path::new("/")).free_bytes
 }
 
-/// The bytes that this process may have in all. `u64::MAX` if the system does not tell.
-pub fn limit_bytes() -> u64 {
+/// The bytes that this process may have in all.
+pub fn limit_bytes() -> Answer<u64> {
     Memory::read(Path::new("/")).limit_bytes
 }
 
+/// The memory of the whole machine, whatever the control groups allow.
+#[must_use]
+pub fn of_machine() -> Memory {
+    Memory::of_machine(Path::new("/"))
+}
+
+/// An amount of memory, and its free part.
 #[derive(Debug, PartialEq, Eq)]
-struct Memory {
-    limit_bytes: u64,
-    free_bytes: u64,
+pub struct Memory {
+    /// The whole amount.
+    pub limit_bytes: Answer<u64>,
+    /// What programs can still allocate. The file cache counts as free.
+    pub free_bytes: Answer<u64>,
 }
 
 impl Memory {
+    fn of_machine(root: &Path) -> Memory {
+        let fields = Fields::read(root.join("proc/meminfo"));
+        Memory { limit_bytes: fields.bytes("MemTotal:"), free_bytes: fields.bytes("MemAvailable:") }
+    }
+
     /// The lowest numbers of the machine and all groups, from the files below `root`.
     fn read(root: &Path) -> Memory {
-        let machine = Fields::read(&root.join("proc/meminfo"));
-        let bytes = |key| machine.number(key).map_or(u64::MAX, |kib| kib.saturating_mul(1024));
-        let mut lowest =
-            Memory { limit_bytes: bytes("MemTotal:"), free_bytes: bytes("MemAvailable:") };
+        let mut lowest = Memory::of_machine(root);
         for folder in cgroup::folders(root, "memory") {
             for group in VERSIONS.iter().filter_map(|version| version.read(&folder)) {
-                lowest.limit_bytes = lowest.limit_bytes.min(group.limit_bytes);
-                lowest.free_bytes = lowest.free_bytes.min(group.free_bytes);
+                lowest.limit_bytes = lower(lowest.limit_bytes, group.limit_bytes);
+                lowest.free_bytes = lower(lowest.free_bytes, group.free_bytes);
             }
         }
         lowest
     }
 }
 
+/// The lower of the numbers that are known.
+fn lower(one: Answer<u64>, other: Answer<u64>) -> Answer<u64> {
+    match (one, other) {
+        (Ok(one), Ok(other)) => Ok(one.min(other)),
+        _ => one.or(other),
+    }
+}
+
 impl Version {
     /// `None` if there is no such group, or it has no limit.
     fn read(&self, group: &Path) -> Option<Memory> {
-        let number = |name| procfs::number(&group.join(name));
+        let number = |name| procfs::number::<u64>(group.join(name)).ok();
         let limit_bytes = number(self.limit)?;
-        let stat = Fields::read(&group.join("memory.stat"));
-        let cache = self.cache.iter().filter_map(|key| stat.number(key));
+        let stat = Fields::read(group.join("memory.stat"));
+        let cache = self.cache.iter().filter_map(|key| stat.number(key).ok());
         let used = cache.fold(number(self.usage).unwrap_or(0), u64::saturating_sub);
-        Some(Memory { limit_bytes, free_bytes: limit_bytes.saturating_sub(used) })
+        Some(Memory {
+            limit_bytes: Ok(limit_bytes),
+            free_bytes: Ok(limit_bytes.saturating_sub(used)),
+        })
     }
 }
 
@@ -90,7 +113,17 @@ mod tests {
         put("proc/meminfo", "MemTotal:  8192 kB\nMemFree:  1 kB\nMemAvailable:  4096 kB");
         put("proc/self/cgroup", groups);
         files.iter().for_each(|(path, text)| put(&format!("sys/fs/cgroup/{path}"), text));
-        assert_eq!(Memory::read(root.path()), Memory { limit_bytes, free_bytes });
+        assert_eq!(
+            Memory::read(root.path()),
+            Memory { limit_bytes: Ok(limit_bytes), free_bytes: Ok(free_bytes) }
+        );
+    }
+
+    #[test]
+    fn a_system_that_shows_nothing_gives_no_number() {
+        let root = tempfile::tempdir().unwrap();
+        let memory = Memory::read(root.path());
+        assert!(memory.limit_bytes.is_err() && memory.free_bytes.is_err(), "{memory:?}");
     }
 
     #[test]

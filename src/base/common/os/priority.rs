@@ -1,4 +1,4 @@
-//! The priority of threads.
+//! The priority of threads and processes.
 
 /// The lowest priority that still gets a share of a busy core. With the policy `SCHED_IDLE`, busy clients
 /// can starve a TLS handshake until it times out.
@@ -29,6 +29,11 @@ pub fn yield_to_others() {
     if result != 0 {
         log::debug!("a thread keeps its priority: {}", std::io::Error::last_os_error());
     }
+}
+
+/// Makes this process and its later children the first that the kernel kills if memory runs out.
+pub fn be_killed_first() -> std::io::Result<()> {
+    std::fs::write("/proc/self/oom_score_adj", "1000")
 }
 
 #[cfg(test)]

@@ -2,17 +2,12 @@
 //! the files that the environment names.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
 use std::process::Command;
 
-use rustix::fs::{MemfdFlags, memfd_create};
-
 use crate::common::config::SystemProperties;
-use crate::common::os::procfs::Process;
+use crate::common::os::memory_file::MemoryFile;
 
 /// Files separated by colons. The first one that has a setting counts.
 const VARIABLE: &str = "KRB5_CONFIG";
@@ -37,14 +32,15 @@ pub fn set_environment(system: &SystemProperties) -> io::Result<()> {
     let kdcs = system.get("java.security.krb5.kdc");
     if let (Some(realm), Some(kdcs)) = (system.get("java.security.krb5.realm"), kdcs) {
         // The next program inherits it, so nothing is left on a disk.
-        let mut file = File::from(memfd_create(MEMORY_FILE, MemfdFlags::empty())?);
-        file.write_all(realm_settings(realm.trim(), kdcs).as_bytes())?;
-        let mut files = Process::own().descriptor(file.as_raw_fd()).into_os_string();
+        let memory = MemoryFile::inheritable(MEMORY_FILE)
+            .map_err(|error| io::Error::other(format!("java.security.krb5.kdc: {error}")))?;
+        memory.file().write_all(realm_settings(realm.trim(), kdcs).as_bytes())?;
+        let mut files = memory.path().as_os_str().to_owned();
         files.push(":");
         files.push(conf.or(current).unwrap_or_else(|| DEFAULT_FILE.into()));
         // Otherwise the process would start itself for ever.
         if !begins_with_memory_file(&files) {
-            return Err(io::Error::other("java.security.krb5.kdc needs /proc"));
+            return Err(io::Error::other("java.security.krb5.kdc: its file in memory is hidden"));
         }
         return Err(restart_with(&files));
     }
@@ -58,8 +54,8 @@ pub fn set_environment(system: &SystemProperties) -> io::Result<()> {
 }
 
 fn begins_with_memory_file(files: &OsStr) -> bool {
-    let target = std::env::split_paths(files).next().and_then(|first| fs::read_link(first).ok());
-    target.is_some_and(|target| target == Path::new(&format!("/memfd:{MEMORY_FILE} (deleted)")))
+    let first = std::env::split_paths(files).next();
+    first.is_some_and(|first| MemoryFile::is_at(&first, MEMORY_FILE))
 }
 
 /// Returns only if it fails.

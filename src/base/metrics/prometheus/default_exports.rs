@@ -9,9 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::text_format::{Family, Kind};
+use crate::common::os::answer::Answer;
 use crate::common::os::file_limit;
 use crate::common::os::memory;
-use crate::common::os::procfs::Process;
+use crate::common::os::process::Process;
+use crate::common::os::process_status::State;
 use crate::common::time;
 
 /// The states of at most this many threads are read. The others wait.
@@ -49,9 +51,8 @@ impl DefaultExports {
     /// The families `process_*`.
     pub fn process(&self) -> Vec<Family> {
         let status = Process::own().status();
-        let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
-        let open_fds = Process::own().descriptors().map_or(0, Iterator::count);
+        let open_fds = Process::own().open_files().map_or(0, Iterator::count);
         let max_fds = file_limit::current().map_or(f64::INFINITY, |max| max as f64);
         vec![
             counter(
@@ -69,22 +70,23 @@ impl DefaultExports {
             gauge(
                 "process_virtual_memory_bytes",
                 "Virtual memory size in bytes.",
-                bytes("VmSize:"),
+                bytes(status.virtual_bytes()),
             ),
             gauge(
                 "process_resident_memory_bytes",
                 "Resident memory size in bytes.",
-                bytes("VmRSS:"),
+                bytes(status.resident_bytes()),
             ),
         ]
     }
 
     fn threads(&self) -> Vec<Family> {
-        let (mut count, mut running) = (0_u64, 0_u64);
-        for (_, thread) in Process::own().threads() {
+        let mut count = 0_u64;
+        let mut running = 0_u64;
+        for (_, thread) in Process::own().threads().into_iter().flatten() {
             count += 1;
-            let is_running =
-                count <= THREADS_MAX as u64 && thread.stat().is_some_and(|stat| stat.state == 'R');
+            let is_running = count <= THREADS_MAX as u64
+                && thread.activity().is_ok_and(|activity| activity.state == State::Runnable);
             running += u64::from(is_running);
         }
         // Relaxed: a reader may miss a peak of the same moment.
@@ -128,12 +130,17 @@ fn counter(name: &'static str, help: &'static str, value: f64) -> Family {
     Family { kind: Kind::Counter, ..gauge(name, help, value) }
 }
 
+/// Dashboards expect each series, so an unknown amount is 0.
+fn bytes(amount: Answer<u64>) -> f64 {
+    amount.unwrap_or(0) as f64
+}
+
 fn memory() -> Vec<Family> {
     let status = Process::own().status();
-    let bytes = |key| (status.number(key).unwrap_or(0) * 1024) as f64;
-    let heap = bytes("RssAnon:");
-    let mapped = bytes("RssFile:") + bytes("RssShmem:");
-    let max = memory::limit_bytes() as f64;
+    let heap = bytes(status.anonymous_bytes());
+    let mapped = bytes(status.mapped_bytes());
+    // A JVM reports an undefined maximum as -1.
+    let max = memory::limit_bytes().map_or(-1.0, |limit| limit as f64);
     let area = |name, help, [in_heap, elsewhere]: [f64; 2]| {
         let mut family = Family { help, ..Family::new(name, Kind::Gauge) };
         family.push(&[("area", "heap")], in_heap);
@@ -168,7 +175,7 @@ fn memory() -> Vec<Family> {
 /// The memory of this process in RAM, in bytes; 0 if the system does not say.
 #[must_use]
 pub fn resident_bytes() -> u64 {
-    Process::own().status().number("VmRSS:").unwrap_or(0) * 1024
+    Process::own().status().resident_bytes().unwrap_or(0)
 }
 
 /// Parts that only a Java machine has.

@@ -6,20 +6,19 @@
 
 use std::env;
 use std::ffi::{CStr, CString};
-use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::sync::OnceLock;
 
-use rustix::fs::{MemfdFlags, Mode, OFlags, memfd_create, open};
+use rustix::fs::{Mode, OFlags, open};
 
 use super::library::has_old_replay_caches;
-use crate::common::os::procfs::Process;
+use crate::common::os::memory_file::MemoryFile;
 
 /// The replay cache of the process. All logins share it, so a token passes at one port only.
 #[derive(Debug, Default)]
 pub(super) struct ReplayCache {
     /// The file in memory, and its name for the library.
-    memory: Option<(OwnedFd, CString)>,
+    memory: Option<(MemoryFile, CString)>,
     /// The reason why it is not where it should be.
     pub(super) warning: Option<String>,
 }
@@ -63,7 +62,7 @@ impl ReplayCache {
             Err(error) => ReplayCache {
                 memory: None,
                 warning: Some(format!(
-                    "the replay cache cannot be kept in memory, which needs /proc: {error}. All \
+                    "the replay cache cannot be kept in memory: {error}. All \
                      logins fail unless KRB5RCACHEDIR, or else /var/tmp, can be written"
                 )),
             },
@@ -71,9 +70,8 @@ impl ReplayCache {
     }
 }
 
-fn in_memory() -> std::io::Result<(OwnedFd, CString)> {
-    let file = memfd_create("zabkeeper-rcache", MemfdFlags::CLOEXEC)?;
-    let path = Process::own().descriptor(file.as_raw_fd());
-    path.metadata()?;
-    Ok((file, CString::new([b"file2:", path.as_os_str().as_bytes()].concat())?))
+fn in_memory() -> std::io::Result<(MemoryFile, CString)> {
+    let file = MemoryFile::new("zabkeeper-rcache")?;
+    let name = CString::new([b"file2:", file.path().as_os_str().as_bytes()].concat())?;
+    Ok((file, name))
 }

@@ -5,10 +5,11 @@
 use std::io;
 
 /// User and system time of all threads, also of those that have ended.
-pub(super) fn process_cpu_ns(pid: u32) -> io::Result<u64> {
+pub fn process_cpu_ns(pid: u32) -> io::Result<u64> {
     let missing = || io::Error::new(io::ErrorKind::NotFound, format!("no process {pid}"));
     let id = i32::try_from(pid).ok().filter(|id| *id > 0).ok_or_else(missing)?;
-    let (mut clock, mut time) = (0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    let mut clock = 0;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: each call writes one value of the type that its pointer has.
     let has_failed = unsafe {
         libc::clock_getcpuclockid(id, &raw mut clock) != 0
