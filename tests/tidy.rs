@@ -44,10 +44,10 @@ const TABLES: &[&str] = &[];
 
 /// The only files with unsafe code.
 const UNSAFE_ALLOWED: [&str; 10] = [
-    "src/base/common/net/retransmission.rs",
     "src/base/common/os/allocator.rs",
     "src/base/common/os/cpu_clock.rs",
     "src/base/common/os/priority.rs",
+    "src/base/common/os/retransmission.rs",
     "src/store/persistence/bus_error.rs",
     "src/store/persistence/mapped_file.rs",
     "src/net/sasl/gssapi/library.rs",
@@ -75,6 +75,8 @@ mod modules;
 mod mutants;
 #[path = "tidy/options.rs"]
 mod options;
+#[path = "tidy/os.rs"]
+mod os;
 #[path = "tidy/quorum.rs"]
 mod quorum;
 

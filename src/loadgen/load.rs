@@ -13,6 +13,7 @@ use super::request_source::RequestSource;
 use super::sessions::{OpenSession, close_sessions};
 use super::usage::thread_cpu_ns;
 use crate::client::{PING_XID, request_frame};
+use crate::common::os::priority;
 use crate::proto::OpCode;
 
 /// The time that the last replies may take after the last request.
@@ -150,7 +151,7 @@ impl<'a> Driver<'a> {
         let mut next_ping_check = PING_CHECK_NANOS;
         if arrivals.is_some() {
             // The default timer slack of 50 µs would be part of every latency.
-            let _ = rustix::thread::set_current_timer_slack(std::num::NonZero::new(1));
+            priority::wake_on_time();
         } else {
             for index in 0..self.sessions.len() {
                 self.refill(index, self.control.now());

@@ -7,7 +7,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use rustix::fs::{FallocateFlags, fallocate};
+use crate::common::os::file_system;
 
 /// The size that a transaction log preallocates at a time.
 const FILE_BYTES: u64 = 64 * 1024 * 1024;
@@ -35,7 +35,7 @@ impl SyncFile {
                 file.write_all_at(&zeros, offset)?;
             }
         } else {
-            fallocate(&file, FallocateFlags::empty(), 0, FILE_BYTES)?;
+            file_system::reserve(&file, 0, FILE_BYTES)?;
         }
         file.sync_all()?;
         Ok(SyncFile { file, end: 0, size: FILE_BYTES, is_written: written })
@@ -49,7 +49,7 @@ impl SyncFile {
             if self.is_written {
                 self.end = 0;
             } else {
-                fallocate(&self.file, FallocateFlags::empty(), self.size, FILE_BYTES)?;
+                file_system::reserve(&self.file, self.size, FILE_BYTES)?;
                 self.size += FILE_BYTES;
             }
         }

@@ -7,7 +7,6 @@
 
 use std::ffi::OsStr;
 use std::io;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::Arc;
@@ -17,6 +16,7 @@ use sd_notify::NotifyState;
 
 use crate::admin::{Health, ProcessView};
 use crate::common::millis::ElapsedMs;
+use crate::common::os::network;
 use crate::common::thread::{self, StoppableThread};
 use crate::common::time;
 
@@ -70,7 +70,7 @@ fn send(address: &OsStr, states: &[NotifyState<'_>]) {
 /// which the crate's own function takes for a path.
 fn notify(address: &OsStr, states: &[NotifyState<'_>]) -> io::Result<()> {
     let address = match address.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
+        Some(name) => network::abstract_address(name)?,
         None => SocketAddr::from_pathname(address)?,
     };
     let message: String = states.iter().map(|state| format!("{state}\n")).collect();

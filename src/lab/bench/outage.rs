@@ -13,13 +13,14 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, bail};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use super::args::OutageArgs;
 use super::replaced_leader::Paused;
 use super::report::Report;
 use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
+use crate::common::os::process_exit;
 use crate::loadgen::control::Measured;
 use crate::loadgen::outcome::Outcome;
 use crate::loadgen::requests::node_path;
@@ -75,7 +76,7 @@ pub fn outage(args: &OutageArgs) -> anyhow::Result<Report> {
         if let Some(pid) = args.kill {
             let raw = i32::try_from(pid).ok().and_then(Pid::from_raw);
             let pid = raw.with_context(|| format!("--kill {pid}: not a process id"))?;
-            let handle = pidfd_open(pid, PidfdFlags::empty()).context("--kill")?;
+            let handle = process_exit::descriptor(pid).context("--kill")?;
             killed_unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             killed_at = Instant::now();
             if args.freeze {

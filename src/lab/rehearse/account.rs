@@ -8,8 +8,8 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use rustix::process::{Gid, Uid};
-use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 
+use crate::common::os::user;
 use crate::common::thread::run_apart;
 
 /// That of a main thread.
@@ -51,9 +51,7 @@ impl Account {
 
     /// Makes the calling thread the user's, for good.
     pub(super) fn enter(&self) -> anyhow::Result<()> {
-        set_thread_groups(&self.groups)
-            .and_then(|()| set_thread_gid(self.group))
-            .and_then(|()| set_thread_uid(self.user))
+        user::switch_this_thread(self.user, self.group, &self.groups)
             .context("--user: cannot become that user")
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::ensure;
 
 use crate::common::os::disk_space::DiskSpace;
-use crate::common::os::{memory, priority};
+use crate::common::os::{file_system, memory, priority};
 
 /// What stays free, of disk and of memory.
 const RESERVE_BYTES: u64 = 256 << 20;
@@ -40,7 +40,7 @@ pub(super) fn check_disk(dir: &Path, bytes: u64) -> anyhow::Result<()> {
 }
 
 fn in_memory(dir: &Path, bytes: u64) -> anyhow::Result<u64> {
-    Ok(if rustix::fs::statfs(dir)?.f_type == libc::TMPFS_MAGIC { bytes } else { 0 })
+    Ok(if file_system::is_in_memory(dir)? { bytes } else { 0 })
 }
 
 /// Fails unless `bytes` of memory are free.

@@ -13,6 +13,7 @@ use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use super::args::RehearseArgs;
+use crate::common::os::process_exit;
 use crate::common::os::watchdog::Watchdog;
 
 /// Runs if a signal kills this process.
@@ -23,7 +24,7 @@ pub(super) fn run(args: &RehearseArgs, words: &[OsString]) -> anyhow::Result<u8>
     // SIGHUP is left to the watchdog, so that `nohup` works.
     let mut signals = Signals::new([SIGCHLD, SIGINT, SIGQUIT, SIGTERM])?;
     // The servers become our children when theirs is killed, so that we can wait for them.
-    process::set_child_subreaper(Some(process::getpid()))?;
+    process_exit::adopt_orphans()?;
     let parent = std::path::absolute(args.work_dir.clone().unwrap_or_else(std::env::temp_dir))?;
     let dir = tempfile::Builder::new()
         .prefix("zabkeeper-rehearsal-")

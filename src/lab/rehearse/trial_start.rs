@@ -7,8 +7,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{self, UnixDatagram};
+use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -24,6 +23,7 @@ use super::report::Findings;
 use super::servers;
 use super::settings::OF_FILES;
 use crate::common::config::SystemProperties;
+use crate::common::os::network::abstract_address;
 use crate::common::text::properties::{self, escape_value};
 use crate::compare::launch::process::Process;
 use crate::persistence::VERSION_DIR;
@@ -107,7 +107,7 @@ fn is_passed(key: &str) -> bool {
 
 /// Waits as systemd does, because the server may have no port without TLS.
 fn serve(conf: &Path, flags: &str) -> anyhow::Result<Process> {
-    let manager = UnixDatagram::bind_addr(&net::SocketAddr::from_abstract_name(NOTIFY_SOCKET)?)?;
+    let manager = UnixDatagram::bind_addr(&abstract_address(NOTIFY_SOCKET.as_bytes())?)?;
     manager.set_read_timeout(Some(POLL))?;
     let log_path = conf.with_file_name("server.log");
     let log = File::create(&log_path)?;

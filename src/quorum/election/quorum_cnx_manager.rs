@@ -45,6 +45,7 @@ use crate::common::log::client_lines::Shown;
 use crate::common::net::net_utils::{HostPort, MultipleAddresses};
 use crate::common::net::resolver::Origin;
 use crate::common::net::wire::Wire;
+use crate::common::os::retransmission;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
@@ -614,7 +615,7 @@ impl QuorumCnxManager {
         let timeout_ms = u64::try_from(settings.cnx.cnx_timeout_ms).unwrap_or(5000).max(1);
         let timeout = Duration::from_millis(timeout_ms);
         socket.set_tcp_nodelay(true)?;
-        socket.set_tcp_user_timeout(Some(timeout))?;
+        retransmission::give_up_after(&*socket, timeout)?;
         if !settings.cnx.tcp_keep_alive && !settings.multi_address_enabled {
             return Ok(());
         }

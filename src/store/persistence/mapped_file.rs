@@ -29,15 +29,16 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{Ordering, compiler_fence};
 
 use memmap2::{MmapMut, MmapOptions};
-use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, fdatasync, fstatfs, fstatvfs};
+use rustix::fs::{fdatasync, fstatvfs};
 use rustix::io::{Errno, pwrite, pwritev, retry_on_intr};
 
 use super::bus_error;
 use super::disk::LogFile;
-use super::file_status::FileStatus;
 use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
 use crate::common::os::disk_space::DiskSpace;
+use crate::common::os::file_status::FileStatus;
+use crate::common::os::file_system::{self, writes_in_place};
 
 /// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
 const NEAR_END_BYTES: u64 = 4096;
@@ -197,7 +198,7 @@ impl MappedFile {
     /// Reserves the next `step` bytes.
     fn allocate(&mut self, step: u64) -> rustix::io::Result<()> {
         if step > 0 {
-            retry_on_intr(|| fallocate(&self.file, FallocateFlags::empty(), self.allocated, step))?;
+            file_system::reserve(&self.file, self.allocated, step)?;
             self.allocated += step;
         }
         Ok(())
@@ -209,8 +210,7 @@ impl MappedFile {
         if end > self.uncached_from {
             // Written zeros would have to be read from the disk again.
             self.uncached_from = end.max(self.zeroed_to).next_multiple_of(WINDOW_ALIGN);
-            // Only a hint, which never drops bytes that are not on the disk.
-            let _ = fadvise(&self.file, self.uncached_from, None, Advice::DontNeed);
+            file_system::uncache(&self.file, self.uncached_from, None);
         }
     }
 
@@ -407,15 +407,6 @@ fn affordable_step(wanted: u64, needed: u64, free: u64) -> u64 {
 fn free_bytes(file: &File) -> u64 {
     let space = retry_on_intr(|| fstatvfs(file)).ok().and_then(|disk| DiskSpace::of(&disk));
     space.map_or(u64::MAX, |space| space.free_bytes)
-}
-
-/// Whether a write to a reserved block needs no new block on this file system, unless a copy
-/// shares it.
-pub(super) fn writes_in_place(file: &File) -> bool {
-    /// `f_type` of ext2 to ext4, XFS and tmpfs.
-    const IN_PLACE: [u64; 3] = [0xef53, 0x5846_5342, 0x0102_1994];
-    retry_on_intr(|| fstatfs(file))
-        .is_ok_and(|stat| IN_PLACE.contains(&(stat.f_type as u64 & 0xffff_ffff)))
 }
 
 #[cfg(test)]

@@ -13,7 +13,6 @@ mod error;
 mod file_content;
 pub mod file_names;
 mod file_snap;
-mod file_status;
 mod file_txn_log;
 mod file_txn_snap_log;
 mod hidden_gap;

@@ -8,12 +8,9 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
-use rustix::io::{Errno, retry_on_intr};
-
 use super::log_reader::last_nonzero;
-use super::mapped_file::writes_in_place;
 use super::sync_mark::{self, MARK_BYTES};
+use crate::common::os::file_system::{self, NextData, writes_in_place};
 
 /// The number of bytes to read at once.
 const WINDOW_BYTES: u64 = 64 << 10;
@@ -59,8 +56,7 @@ fn release_one(path: &Path) -> io::Result<bool> {
     let writer = OpenOptions::new().write(true).open(path)?;
     // Only the owner may set the time. Find that out before the time changes.
     writer.set_modified(before.modified()?)?;
-    let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-    retry_on_intr(|| fallocate(&writer, punch, hole, size - hole))?;
+    file_system::punch_hole(&writer, hole, size - hole)?;
     writer.set_modified(before.modified()?)?;
     log::debug!("Released {} bytes of padding in {}", size - hole, path.display());
     let (position, mut mark) = (end.saturating_sub(MARK_BYTES as u64), [0; MARK_BYTES]);
@@ -74,9 +70,10 @@ fn content_end(file: &File, size: u64) -> io::Result<u64> {
     while end > 0 {
         let start = end.saturating_sub(WINDOW_BYTES);
         // Reserved blocks count as a hole until somebody reads them.
-        let is_hole = match seek(file, SeekFrom::Data(start)) {
-            Ok(data) => data >= end,
-            Err(error) => error == Errno::NXIO,
+        let is_hole = match file_system::next_data(file, start) {
+            Ok(NextData::At(data)) => data >= end,
+            Ok(NextData::Nowhere) => true,
+            Ok(NextData::CannotTell) | Err(_) => false,
         };
         if !is_hole {
             window.resize((end - start) as usize, 0);

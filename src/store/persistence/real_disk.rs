@@ -11,14 +11,15 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fc
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustix::fs::{Access, Advice, OFlags, SeekFrom, access, fadvise, seek};
-use rustix::io::{Errno, pread, retry_on_intr};
+use rustix::fs::{Access, OFlags, access};
+use rustix::io::{pread, retry_on_intr};
 
 use super::disk::{Disk, InputFile, LogFile, OutputFile};
-use super::file_status::FileStatus;
 use super::mapped_file::MappedFile;
 use super::padding;
 use crate::common::os::atomic_file::sync_dir;
+use crate::common::os::file_status::FileStatus;
+use crate::common::os::file_system::{self, NextData};
 
 /// The wait for the lock of a directory ends after a minute, because its holder may have been
 /// stopped.
@@ -265,9 +266,9 @@ impl Disk for RealDisk {
     }
 
     fn uncache(&self, path: &Path) {
-        // The kernel drops only pages that are on the disk. If it ignores the hint, nothing is
-        // lost.
-        let _ = File::open(path).map(|file| fadvise(&file, 0, None, Advice::DontNeed));
+        if let Ok(file) = File::open(path) {
+            file_system::uncache(&file, 0, None);
+        }
     }
 }
 
@@ -283,8 +284,7 @@ impl OutputFile for RealOutput {
     }
 
     fn uncache(&mut self, offset: u64, bytes: u64) {
-        // As above.
-        let _ = fadvise(&self.0, offset, NonZeroU64::new(bytes), Advice::DontNeed);
+        file_system::uncache(&self.0, offset, NonZeroU64::new(bytes));
     }
 }
 
@@ -300,14 +300,11 @@ impl InputFile for RealInput {
     }
 
     fn next_data(&mut self, offset: u64) -> io::Result<Option<u64>> {
-        match seek(&self.0, SeekFrom::Data(offset)) {
-            Ok(data) => Ok(Some(data)),
-            Err(Errno::NXIO) => Ok(None),
-            // The file system does not know holes, so everything may be data.
-            Err(Errno::INVAL | Errno::NOTSUP | Errno::NOSYS) => {
-                Ok((offset < self.size()?).then_some(offset))
-            }
-            Err(error) => Err(error.into()),
+        match file_system::next_data(&self.0, offset)? {
+            NextData::At(data) => Ok(Some(data)),
+            NextData::Nowhere => Ok(None),
+            // Everything may be data.
+            NextData::CannotTell => Ok((offset < self.size()?).then_some(offset)),
         }
     }
 }

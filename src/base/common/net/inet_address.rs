@@ -8,11 +8,9 @@ use std::fmt;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
-use rustix::net::netdevice::name_to_index;
-use rustix::net::{SocketType, socket};
-
 use super::address_family::AddressFamily;
 use super::hosts_file;
+use crate::common::os::network;
 
 /// An address, and the interface if it is valid on one link only. An IPv4 address is never stored
 /// as a mapped IPv6 one.
@@ -142,11 +140,7 @@ impl<'a> Literal<'a> {
             None => 0,
             Some(zone) => match zone.parse() {
                 Ok(number) => number,
-                Err(_) => {
-                    let any = socket(rustix::net::AddressFamily::INET, SocketType::DGRAM, None)?;
-                    let no_such = |_| io::Error::other(format!("no such interface {zone}"));
-                    name_to_index(any, zone).map_err(no_such)?
-                }
+                Err(_) => network::interface_index(zone)?,
             },
         };
         Ok(InetAddress { ip: self.ip, scope_id })

@@ -8,7 +8,6 @@ pub mod inet_address;
 pub mod net_utils;
 pub mod reserved_port;
 pub mod resolver;
-pub mod retransmission;
 pub mod send_queue;
 mod tls_session;
 pub mod wire;

@@ -22,6 +22,7 @@ use socket2::{SockRef, Socket};
 
 pub use super::tls_session::release_handshake_permit;
 use super::tls_session::{Framing, TlsSession, accept, handshake};
+use crate::common::os::network;
 use crate::common::sync::stop_signal::StopSignal;
 
 /// A handle of the connection; dropping the last one closes it. Clones share the connection. One
@@ -233,8 +234,7 @@ impl Wire {
 
     /// Whether the other side has closed its end, even if unread bytes came before that.
     pub fn has_hung_up(&self) -> bool {
-        let mut fds = [PollFd::new(self, PollFlags::RDHUP)];
-        poll(&mut fds, Some(&Timespec::default())).is_ok_and(|count| count > 0)
+        network::has_hung_up(self)
     }
 
     /// For reads that together end at a deadline. With a timeout alone, somebody who sends one byte

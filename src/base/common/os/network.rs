@@ -1,8 +1,15 @@
-//! The network of this process: its TCP sockets, its interfaces and its settings.
+//! The network of this process: its sockets, its interfaces and its settings.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::ops::RangeInclusive;
+use std::os::fd::AsFd;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net as unix;
 use std::path::Path;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::net::{AddressFamily, SocketType, netdevice};
 
 use super::answer::{Answer, CannotTell};
 use super::procfs;
@@ -53,6 +60,24 @@ pub fn ephemeral_ports() -> Answer<RangeInclusive<u16>> {
 /// Whether some interface has an IPv6 address. A kernel without IPv6 does not tell.
 pub fn has_ipv6() -> Answer<bool> {
     Ok(!procfs::text("/proc/net/if_inet6")?.is_empty())
+}
+
+/// The number of the interface `name`, which is the scope of its link-local addresses.
+pub fn interface_index(name: &str) -> io::Result<u32> {
+    let any = rustix::net::socket(AddressFamily::INET, SocketType::DGRAM, None)?;
+    let no_such = |_| io::Error::other(format!("no such interface {name}"));
+    netdevice::name_to_index(any, name).map_err(no_such)
+}
+
+/// The address of a Unix socket that belongs to the network, and has no file.
+pub fn abstract_address(name: &[u8]) -> io::Result<unix::SocketAddr> {
+    unix::SocketAddr::from_abstract_name(name)
+}
+
+/// Whether the other side is known to have closed its end, even if unread bytes came before that.
+pub fn has_hung_up(socket: &impl AsFd) -> bool {
+    let mut fds = [PollFd::new(socket, PollFlags::RDHUP)];
+    poll(&mut fds, Some(&Timespec::default())).is_ok_and(|count| count > 0)
 }
 
 /// The sockets in the network of the process that has this directory.

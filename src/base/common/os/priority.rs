@@ -36,6 +36,12 @@ pub fn be_killed_first() -> std::io::Result<()> {
     std::fs::write("/proc/self/oom_score_adj", "1000")
 }
 
+/// Ends the calling thread's sleeps on time. By default the system may add 50 µs to each.
+pub fn wake_on_time() {
+    // After a refusal the sleeps are only less exact.
+    let _ = rustix::thread::set_current_timer_slack(std::num::NonZero::new(1));
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

@@ -9,9 +9,8 @@ use std::ffi::{CStr, CString};
 use std::os::unix::ffi::OsStrExt;
 use std::sync::OnceLock;
 
-use rustix::fs::{Mode, OFlags, open};
-
 use super::library::has_old_replay_caches;
+use crate::common::os::file_system;
 use crate::common::os::memory_file::MemoryFile;
 
 /// The replay cache of the process. All logins share it, so a token passes at one port only.
@@ -47,8 +46,7 @@ impl ReplayCache {
         let mut warning = None;
         if let Some(dir) = env::var_os("KRB5RCACHEDIR") {
             // A file without a name: `check-config` must leave nothing behind.
-            let flags = OFlags::TMPFILE | OFlags::RDWR | OFlags::CLOEXEC;
-            let Err(error) = open(&dir, flags, Mode::RUSR | Mode::WUSR) else {
+            let Err(error) = file_system::create_unnamed(dir.as_ref()) else {
                 return ReplayCache::default();
             };
             warning = Some(format!(

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::common::config::{Failover, LeaderPriority};
 use crate::common::millis::ElapsedMs;
-use crate::common::net::retransmission;
 use crate::common::net::wire::Wire;
+use crate::common::os::retransmission;
 use crate::common::time;
 use crate::failover::role_memory::RoleMemory;
 use crate::failover::silence::VoterReports;

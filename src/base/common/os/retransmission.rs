@@ -1,6 +1,6 @@
-//! Limits the pauses between TCP's retransmissions.
+//! Limits TCP's retransmissions.
 //!
-//! They double, so a connection can stay silent for twice as long as packets were lost.
+//! Their pauses double, so a connection can stay silent for twice as long as packets were lost.
 
 #![expect(unsafe_code, reason = "neither rustix nor socket2 has this socket option")]
 
@@ -23,7 +23,8 @@ const GIVE_UP_AFTER: Duration = Duration::from_secs(15 * 60);
 /// Errors: Linux before 6.15 lacks the option. The socket is then unchanged.
 pub fn limit_pauses(socket: &impl AsFd, timeout_ms: u64) -> io::Result<()> {
     let pause_ms = (timeout_ms / 5).clamp(PAUSE_MS.0, PAUSE_MS.1) as libc::c_int;
-    let (fd, length) = (socket.as_fd().as_raw_fd(), size_of_val(&pause_ms) as libc::socklen_t);
+    let fd = socket.as_fd().as_raw_fd();
+    let length = size_of_val(&pause_ms) as libc::socklen_t;
     // SAFETY: the socket is borrowed, and the kernel reads `length` bytes of `pause_ms`.
     let result = unsafe {
         libc::setsockopt(
@@ -38,5 +39,10 @@ pub fn limit_pauses(socket: &impl AsFd, timeout_ms: u64) -> io::Result<()> {
         return Err(io::Error::last_os_error());
     }
     // The kernel would give up after `tcp_retries2` attempts, which now take less time.
-    SockRef::from(socket).set_tcp_user_timeout(Some(GIVE_UP_AFTER))
+    give_up_after(socket, GIVE_UP_AFTER)
+}
+
+/// Breaks the connection when sent bytes stay unacknowledged for `timeout`.
+pub fn give_up_after(socket: &impl AsFd, timeout: Duration) -> io::Result<()> {
+    SockRef::from(socket).set_tcp_user_timeout(Some(timeout))
 }

@@ -7,15 +7,18 @@ use std::path::Path;
 
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
 
-pub(super) struct FileStatus {
-    pub(super) bytes: u64,
-    pub(super) inode: u64,
+/// What a path leads to.
+pub struct FileStatus {
+    /// The length.
+    pub bytes: u64,
+    /// Tells the file from a later one of the same name.
+    pub inode: u64,
 }
 
 impl FileStatus {
     /// Avoids `metadata`, which also asks for the time of the last change. After that the file
     /// system writes the exact time of the next change to the disk with the next sync.
-    pub(super) fn of(path: &Path) -> io::Result<FileStatus> {
+    pub fn of(path: &Path) -> io::Result<FileStatus> {
         let wanted = StatxFlags::SIZE | StatxFlags::INO;
         if let Ok(status) = statx(CWD, path, AtFlags::empty(), wanted)
             && StatxFlags::from_bits_retain(status.stx_mask).contains(wanted)
