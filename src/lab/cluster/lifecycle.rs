@@ -59,8 +59,33 @@ pub(super) fn create(
     })
 }
 
-/// Starts those of these nodes that do not run.
+/// Starts those of these nodes that do not run, or that end while this command waits: after a signal,
+/// a node takes a while to end. A node gets this second chance only if it ran at first.
 pub(super) fn start(
+    dir: &Directory,
+    (old, lock): (&Cluster, Lock),
+    (ids, kinds): (&[NodeId], &Kinds),
+    timeout: Duration,
+) -> Result {
+    let mut skipped = old.select(ids)?;
+    skipped.retain(|id| is_running(dir, *id));
+    let mut started = start_stopped(dir, (old, lock), (ids, kinds), timeout);
+    while started.is_err() && skipped.iter().any(|id| !is_running(dir, *id)) {
+        let Some(lock) = dir.lock()? else { break };
+        let ended = Vec::from_iter(skipped.extract_if(.., |id| !is_running(dir, *id)));
+        if ended.is_empty() || ended.iter().any(|id| process::was_ended_by_command(&dir.node(*id)))
+        {
+            break;
+        }
+        for id in ended {
+            warn(format!("node {id} has just ended, and is started again"));
+        }
+        started = start_stopped(dir, (&dir.load()?, lock), (ids, kinds), timeout);
+    }
+    started
+}
+
+fn start_stopped(
     dir: &Directory,
     (old, lock): (&Cluster, Lock),
     (ids, kinds): (&[NodeId], &Kinds),

@@ -129,6 +129,11 @@ pub(super) fn end(folder: &Path, how: Signal, timeout: Duration) -> Result {
     directory::remove(folder.join("boot"))
 }
 
+/// Whether [`end`] has ended the process that this folder had.
+pub(super) fn was_ended_by_command(folder: &Path) -> bool {
+    !folder.join("pid").exists()
+}
+
 /// The last lines of the log in this folder, for a message.
 pub(crate) fn log_tail(folder: &Path) -> String {
     let path = folder.join("log");

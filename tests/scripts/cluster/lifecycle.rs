@@ -4,10 +4,12 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
 use zabkeeper::common::net::reserved_port::Port;
+use zabkeeper::common::waiting::wait_until;
 
 use super::{BINARY, Cluster, WAIT, cell, column, expect, java, leader};
 
@@ -28,6 +30,30 @@ fn a_cluster_survives_its_leader() {
     cluster.expect("cli create /after", 0);
     assert!(cluster.expect("cli get /before", 0).contains("kept"));
     assert_eq!(cell(&cluster.run("start"), &old, "role"), "follower");
+}
+
+#[test]
+fn start_replaces_a_dying_node_unless_a_command_ends_it() {
+    let cluster = Cluster::new();
+    let pid = cell(&cluster.run("start"), "1", "pid");
+    // Like a dying node, a paused one has a process and does not answer.
+    let start_while = |end_node: &dyn Fn()| {
+        cluster.run("kill 2");
+        cluster.run("pause 1");
+        let mut command = cluster.command(&format!("start 1 2 {WAIT}"));
+        let start = command.stderr(Stdio::piped()).spawn().unwrap();
+        wait_until(|| cluster.dir().join("2/pid").exists());
+        end_node();
+        let output = start.wait_with_output().unwrap();
+        eprintln!("{}", String::from_utf8_lossy(&output.stderr));
+        output.status.code()
+    };
+    let process = Pid::from_raw(pid.parse().unwrap()).unwrap();
+    assert_eq!(start_while(&|| kill_process(process, Signal::KILL).unwrap()), Some(0));
+    assert_ne!(cell(&cluster.run("status"), "1", "pid"), pid);
+
+    assert_eq!(start_while(&|| drop(cluster.run("kill 1"))), Some(1));
+    assert_eq!(cell(&cluster.expect("status", 1), "1", "role"), "stopped");
 }
 
 #[test]
