@@ -3,11 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use rustix::process::{Resource, getrlimit};
-
 use super::zk_database::ZkDatabase;
 use super::zookeeper_server::ZooKeeperServer;
-use crate::common::os::procfs::Process;
+use crate::common::os::file_limit;
+use crate::common::os::process::Process;
 use crate::metrics::{Gauges, Member, MetricValue, limit_keys};
 use crate::report::top_report::{MEASURES, heaviest, recent_samples};
 use crate::report::{MemoryReport, timings};
@@ -131,10 +130,10 @@ fn own(gauges: &Gauges, server: &Weak<ZooKeeperServer>) {
 }
 
 fn open_files() -> i64 {
-    Process::own().descriptors().map_or(-1, |entries| entries.count() as i64)
+    Process::own().open_files().map_or(-1, |entries| entries.count() as i64)
 }
 
 fn max_files() -> i64 {
-    let limit = getrlimit(Resource::Nofile).current;
+    let limit = file_limit::current();
     limit.map_or(i64::MAX, |limit| i64::try_from(limit).unwrap_or(i64::MAX))
 }
