@@ -181,7 +181,8 @@ impl Voter {
         if self.remembers_histories() {
             self.known.hear(membership, sid(from), &vote, NOW);
         }
-        let (clock, proposal) = (self.core.rounds.logical_clock, self.core.rounds.proposal);
+        let clock = self.core.rounds().logical_clock();
+        let proposal = self.core.rounds().proposal();
         let own =
             OwnElectionState { state: self.vote.state, current_vote: self.vote, clock, proposal };
         let reaction = react(membership, &own, sid(from), Some(vote.state), vote, None);

@@ -15,9 +15,7 @@ use crate::guards::election::{self as guards, EMPTY_VOTER_ASK_MS};
 use crate::guards::known_histories::VoterHistory;
 use crate::guards::worse_votes::WorseVotes;
 use crate::proto::{ServerId, Zxid};
-use crate::zab::election::{
-    ElectionAction, ElectionView, Notification, OwnHistory, Phase, Rounds, get_vote_tracker,
-};
+use crate::zab::election::{ElectionAction, ElectionView, Notification, OwnHistory, Phase, Rounds};
 use crate::zab::{ServerState, Vote};
 
 /// What a server knows when it begins to look for a leader.
@@ -52,7 +50,7 @@ pub enum ElectionEvent {
 /// The elections of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ElectionCore {
-    pub rounds: Rounds,
+    rounds: Rounds,
     has_served: bool,
     /// For a server without data: the votes that do not count while another voter may have more.
     deferred: BTreeMap<ServerId, Vote>,
@@ -81,19 +79,19 @@ impl ElectionCore {
         others: &[VoterHistory],
         event: ElectionEvent,
     ) -> Vec<ElectionAction> {
-        let has_short_timer = self.rounds.phase == Phase::Looking
-            && self.rounds.timeout_ms <= EMPTY_VOTER_ASK_MS
+        let has_short_timer = self.rounds.phase() == Phase::Looking
+            && self.rounds.timeout_ms() <= EMPTY_VOTER_ASK_MS
             && matches!(event, ElectionEvent::Notification(_) | ElectionEvent::Lost(_));
         match event {
             ElectionEvent::Start(start) => self.start(view, start),
-            _ if self.rounds.phase == Phase::Idle => {}
+            _ if self.rounds.phase() == Phase::Idle => {}
             ElectionEvent::Timeout { has_delivered } => self.on_timeout(view, has_delivered),
             ElectionEvent::Lost(sid) => self.on_lost(view, sid),
             ElectionEvent::Notification(n) => self.on_notification(view, others, n),
         }
         for (sid, vote) in self.deferred.clone() {
             let awaited = guards::voter_with_more(&self.rounds, view, others, vote.candidate());
-            if awaited.is_none() && self.rounds.phase != Phase::Idle {
+            if awaited.is_none() && self.rounds.phase() != Phase::Idle {
                 self.on_notification(view, others, Notification { sid, vote });
             }
         }
@@ -101,16 +99,20 @@ impl ElectionCore {
         if let Some(failover) = &mut self.failover {
             failover.announce_outcome(&mut self.rounds, view);
         }
-        if self.rounds.phase == Phase::Idle {
-            self.rounds.forget_votes();
+        if self.rounds.phase() == Phase::Idle {
             self.deferred.clear();
         }
-        std::mem::take(&mut self.rounds.actions)
+        self.rounds.finish_event()
+    }
+
+    /// The state of Java's rules.
+    pub fn rounds(&self) -> &Rounds {
+        &self.rounds
     }
 
     /// Whether a quorum has voted for this server, which only waits for a better vote.
     pub fn is_about_to_lead(&self) -> bool {
-        self.rounds.phase == Phase::Finalizing && self.rounds.proposal.id == self.rounds.my_id
+        self.rounds.phase() == Phase::Finalizing && self.rounds.proposal().id == self.rounds.my_id()
     }
 
     /// The voter because of which this server withholds its vote from the best candidate.
@@ -120,24 +122,26 @@ impl ElectionCore {
     }
 
     fn start(&mut self, view: &ElectionView, start: ElectionStart) {
-        let my_id = self.rounds.my_id;
+        let my_id = self.rounds.my_id();
         *self = ElectionCore::new(self.rounds.clone(), self.failover.is_some());
-        (self.has_served, self.worse_votes.committed) = (start.has_served, start.committed);
+        self.has_served = start.has_served;
+        self.worse_votes.committed = start.committed;
         if let Some(failover) = &mut self.failover {
             failover.has_served = start.has_served;
             failover.lost.extend(start.silent);
             failover.avoided = Avoided::new(start.avoids, my_id);
         }
-        self.rounds.is_candidate = !start.yields || view.has_all_quorums(&BTreeSet::from([my_id]));
+        let is_quorum_alone = view.has_all_quorums(&BTreeSet::from([my_id]));
+        self.rounds.set_candidacy(!start.yields || is_quorum_alone);
         self.rounds.look_for_leader(view, start.own);
         self.after_count(view);
     }
 
     fn on_timeout(&mut self, view: &ElectionView, has_delivered: bool) {
-        if self.rounds.phase == Phase::Finalizing {
+        if self.rounds.phase() == Phase::Finalizing {
             return self.rounds.on_timeout(view, has_delivered);
         }
-        let waited_ms = self.rounds.timeout_ms;
+        let waited_ms = self.rounds.timeout_ms();
         self.worse_votes.unreached_by.clear();
         self.yielding.on_timeout(&mut self.rounds, view);
         self.rounds.on_timeout(view, has_delivered);
@@ -146,7 +150,7 @@ impl ElectionCore {
             return;
         };
         for (sid, vote) in avoided.admit_at_timeout(waited_ms, |it| view.has_all_quorums(it)) {
-            if self.rounds.phase != Phase::Idle {
+            if self.rounds.phase() != Phase::Idle {
                 self.count(view, Notification { sid, vote });
             }
         }
@@ -155,15 +159,18 @@ impl ElectionCore {
     fn on_lost(&mut self, view: &ElectionView, sid: ServerId) {
         self.deferred.remove(&sid);
         let Some(failover) = &mut self.failover else { return };
-        failover.lost.extend(self.has_served.then_some(sid));
+        if self.has_served {
+            failover.lost.insert(sid);
+        }
         if failover.is_settled(&self.rounds, view) {
-            self.rounds.leave_instance(self.rounds.get_vote());
+            self.rounds.decide_now();
         }
     }
 
     /// Decides whether a vote counts at all.
     fn on_notification(&mut self, view: &ElectionView, others: &[VoterHistory], n: Notification) {
-        let (rounds, is_looking) = (&mut self.rounds, n.vote.state == ServerState::Looking);
+        let rounds = &mut self.rounds;
+        let is_looking = n.vote.state == ServerState::Looking;
         self.deferred.remove(&n.sid);
         let is_for_lost_history = guards::is_for_lost_history(rounds, &n.vote);
         let must_wait = is_looking
@@ -173,22 +180,25 @@ impl ElectionCore {
             self.count(view, n);
             return guards::revoke_vote_for_stale_candidate(&mut self.rounds, view, others);
         }
-        guards::withdraw_vote(rounds, view, n.sid);
-        rounds.out_of_election.remove(&n.sid);
+        rounds.withdraw_vote(view, n.sid);
+        rounds.forget_leader_of(n.sid);
         let next_round = n.vote.election_epoch.saturating_add(1);
         if !is_for_lost_history {
-            self.deferred.extend(must_wait.then_some((n.sid, n.vote)));
+            if must_wait {
+                self.deferred.insert(n.sid, n.vote);
+            }
             self.join_round_of(view, n);
-        } else if is_looking && next_round > rounds.logical_clock {
+        } else if is_looking && next_round > rounds.logical_clock() {
             // A sender that follows starts a new round itself, when it cannot connect.
-            guards::restart_in_round(rounds, view, next_round);
+            rounds.restart_in_round(view, next_round);
         }
     }
 
     /// Passes a vote on to Java's rules.
     fn count(&mut self, view: &ElectionView, n: Notification) {
-        let (rounds, is_looking) = (&mut self.rounds, n.vote.state == ServerState::Looking);
-        let round = n.vote.election_epoch.cmp(&rounds.logical_clock);
+        let rounds = &mut self.rounds;
+        let is_looking = n.vote.state == ServerState::Looking;
+        let round = n.vote.election_epoch.cmp(&rounds.logical_clock());
         if !view.valid_voter(n.sid) || !view.valid_voter(n.vote.id) {
             // A server that yields has to learn of another candidate before its time is up.
             let yields = is_looking && n.vote.id == ServerId::NONE;
@@ -199,8 +209,8 @@ impl ElectionCore {
             return self.rounds.on_notification(view, n);
         }
         let has_leader = matches!(n.vote.state, ServerState::Following | ServerState::Leading);
-        if rounds.phase == Phase::Finalizing {
-            let has_other_leader = has_leader && n.vote.id != rounds.proposal.id;
+        if rounds.phase() == Phase::Finalizing {
+            let has_other_leader = has_leader && n.vote.id != rounds.proposal().id;
             if has_other_leader && let Some(failover) = &mut self.failover {
                 self.worse_votes.note_follower(rounds, n);
                 return failover.on_other_leader(rounds, view, n);
@@ -217,7 +227,8 @@ impl ElectionCore {
                 self.worse_votes.answer_if_reachable(rounds, view, n);
             }
             if is_rejected && round.is_ge() {
-                return self.count_without_adopting(view, n);
+                rounds.count_without_adopting(view, n);
+                return self.after_count(view);
             }
         }
         rounds.on_notification(view, n);
@@ -227,19 +238,19 @@ impl ElectionCore {
     /// Java drops a vote that does not end the wait for a better one. Here it is kept, because all voters
     /// may agree now, and because the quorum may lose another vote.
     fn while_finalizing(&mut self, view: &ElectionView, n: Notification) {
-        let (rounds, is_looking) = (&mut self.rounds, n.vote.state == ServerState::Looking);
-        let round = n.vote.election_epoch.cmp(&rounds.logical_clock);
+        let rounds = &mut self.rounds;
+        let is_looking = n.vote.state == ServerState::Looking;
+        let round = n.vote.election_epoch.cmp(&rounds.logical_clock());
         if round.is_eq() && (is_looking || is_from_winner(rounds, n)) {
             self.worse_votes.answer(rounds, view, n);
-            rounds.record(n);
-            rounds.vote_set = get_vote_tracker(&rounds.recvset, &rounds.get_vote());
+            rounds.count_while_finalizing(n);
             if self.failover.as_ref().is_some_and(|it| it.is_settled(rounds, view)) {
-                return rounds.leave_instance(rounds.get_vote());
+                return rounds.decide_now();
             }
         } else if is_looking && round.is_lt() {
             // A vote of an old round never ends the wait, and restarts it only at a first start.
             if !self.has_served {
-                rounds.await_better_vote();
+                rounds.restart_timer();
             }
             return;
         } else if is_looking && let Some(failover) = &mut self.failover {
@@ -248,26 +259,13 @@ impl ElectionCore {
         rounds.on_notification(view, n);
     }
 
-    /// `case LOOKING`, for a candidate that this server must not vote for.
-    fn count_without_adopting(&mut self, view: &ElectionView, n: Notification) {
-        self.rounds.phase = Phase::Looking;
-        if n.vote.election_epoch > self.rounds.logical_clock {
-            self.rounds.begin_round(view, n.vote.election_epoch, None);
-        }
-        self.rounds.record(n);
-        self.rounds.count_votes(view);
-        self.rounds.await_notification();
-        self.after_count(view);
-    }
-
     /// Joins the round of a vote whose candidate does not count. Java does not, so a voter that names no
     /// candidate can stay alone in a later round for ever.
     fn join_round_of(&mut self, view: &ElectionView, Notification { sid, vote }: Notification) {
         let rounds = &mut self.rounds;
-        let both_look = vote.state == ServerState::Looking && rounds.phase == Phase::Looking;
-        if both_look && view.valid_voter(sid) && vote.election_epoch > rounds.logical_clock {
-            rounds.begin_round(view, vote.election_epoch, None);
-            rounds.count_votes(view);
+        let both_look = vote.state == ServerState::Looking && rounds.phase() == Phase::Looking;
+        if both_look && view.valid_voter(sid) && vote.election_epoch > rounds.logical_clock() {
+            rounds.join_round(view, vote.election_epoch);
             self.after_count(view);
         }
     }
@@ -276,12 +274,13 @@ impl ElectionCore {
     fn after_count(&mut self, view: &ElectionView) {
         let Some(failover) = &mut self.failover else { return };
         failover.late.clear();
-        if self.rounds.phase == Phase::Finalizing && failover.is_settled(&self.rounds, view) {
-            self.rounds.actions.pop(); // Its timer.
-            self.rounds.leave_instance(self.rounds.get_vote());
+        if self.rounds.phase() == Phase::Finalizing && failover.is_settled(&self.rounds, view) {
+            self.rounds.decide_without_waiting();
         }
     }
 }
 
+#[cfg(test)]
+mod invariant_tests;
 #[cfg(test)]
 mod tests;

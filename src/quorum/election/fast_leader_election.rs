@@ -303,7 +303,7 @@ impl Shared {
                 every_second();
                 let membership = self.peer.membership();
                 if let Some(text) =
-                    membership.quorum().pending_text("a leader", &core.rounds.vote_set)
+                    membership.quorum().pending_text("a leader", core.rounds().vote_set())
                 {
                     log::warn!("{text}");
                 }
@@ -341,7 +341,7 @@ impl Shared {
         let mut unconnected = Vec::new();
         let mut reconnects = false;
         let mut published = self.published.lock();
-        *published = core.rounds.get_vote();
+        *published = core.rounds().get_vote();
         for action in actions {
             match action {
                 ElectionAction::Broadcast(vote) => {

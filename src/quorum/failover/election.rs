@@ -7,10 +7,9 @@
 use std::collections::BTreeSet;
 
 use super::avoided::Avoided;
-use crate::guards::election::withdraw_vote;
 use crate::proto::ServerId;
 use crate::zab::ServerState;
-use crate::zab::election::{ElectionAction, ElectionView, Notification, Phase, Rounds};
+use crate::zab::election::{ElectionView, Notification, Phase, Rounds};
 
 /// The quick failover's part of one election.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
@@ -32,7 +31,7 @@ impl QuickElection {
         self.lost.remove(&n.sid);
         // In Java it still counts for its last leader, whom others then join in vain.
         if n.vote.state == ServerState::Looking {
-            rounds.out_of_election.remove(&n.sid);
+            rounds.forget_leader_of(n.sid);
         }
         true
     }
@@ -46,25 +45,21 @@ impl QuickElection {
         n: Notification,
     ) {
         // Even a better leader does not end the wait: it may hang without followers, and answer for ever.
-        withdraw_vote(rounds, view, n.sid);
-        if rounds.phase == Phase::Looking {
+        rounds.withdraw_vote(view, n.sid);
+        if rounds.phase() == Phase::Looking {
             self.late.clear();
         }
-        match n.vote.state {
-            ServerState::Leading => rounds.received_leading_notification(view, n),
-            _ => rounds.received_following_notification(view, n),
-        }
-        rounds.await_notification();
+        rounds.count_for_other_leader(view, n);
     }
 
     /// Whether a quorum agrees with the proposal, and there is nothing to wait for.
     pub(crate) fn is_settled(&self, rounds: &Rounds, view: &ElectionView) -> bool {
         let has_answered =
-            |sid: &ServerId| rounds.vote_set.contains(sid) || self.lost.contains(sid);
+            |sid: &ServerId| rounds.vote_set().contains(sid) || self.lost.contains(sid);
         let is_unanimous = view.membership.quorum().has_all_voters(has_answered);
-        let sid = rounds.proposal.id;
-        let is_known = match rounds.recvset.get(&sid) {
-            _ if sid == rounds.my_id => is_unanimous,
+        let sid = rounds.proposal().id;
+        let is_known = match rounds.recvset().get(&sid) {
+            _ if sid == rounds.my_id() => is_unanimous,
             Some(&vote) if is_from_winner(rounds, Notification { sid, vote }) => {
                 is_unanimous || self.has_served
             }
@@ -75,24 +70,29 @@ impl QuickElection {
 
     /// Called after each event. If the election is over, lists the servers that may not know the outcome.
     pub(crate) fn announce_outcome(&mut self, rounds: &mut Rounds, view: &ElectionView) {
-        if rounds.phase == Phase::Finalizing {
+        if rounds.phase() == Phase::Finalizing {
             return;
         }
-        let (late, is_early) = (std::mem::take(&mut self.late), self.is_settled(rounds, view));
-        if let Some(ElectionAction::Decided { vote, state, answer }) = rounds.actions.last_mut() {
-            *answer = late;
-            if *state == ServerState::Leading {
-                // After a full wait, the servers that have chosen us are at the end of theirs. One more
-                // notification would restart it in Java's servers.
-                let agrees = |sid| rounds.recvset.get(sid).is_some_and(|it| vote.agrees_with(it));
-                answer.extend(view.membership.voters().iter().filter(|it| is_early || !agrees(it)));
-                answer.remove(&rounds.my_id);
+        let mut uninformed = std::mem::take(&mut self.late);
+        let Some((vote, state)) = rounds.decision() else { return };
+        if state == ServerState::Leading {
+            // After a full wait, the servers that have chosen us are at the end of theirs. One more
+            // notification would restart it in Java's servers.
+            let is_early = self.is_settled(rounds, view);
+            for sid in view.membership.voters() {
+                let agrees =
+                    rounds.recvset().get(&sid).is_some_and(|other| vote.agrees_with(other));
+                if is_early || !agrees {
+                    uninformed.insert(sid);
+                }
             }
+            uninformed.remove(&rounds.my_id());
         }
+        rounds.announce_decision_to(uninformed);
     }
 }
 
 /// Whether the proposed server says that it leads.
 pub(crate) fn is_from_winner(rounds: &Rounds, Notification { sid, vote }: Notification) -> bool {
-    vote.state == ServerState::Leading && sid == vote.id && vote.candidate() == rounds.proposal
+    vote.state == ServerState::Leading && sid == vote.id && vote.candidate() == rounds.proposal()
 }

@@ -17,9 +17,13 @@ pub(crate) struct Yielding {
 
 impl Yielding {
     pub(crate) fn on_timeout(&mut self, rounds: &mut Rounds, view: &ElectionView) {
-        if !rounds.is_candidate && std::mem::replace(&mut self.is_last_timeout, true) {
-            stop_yielding(rounds, view);
+        if rounds.is_candidate() {
+            return;
         }
+        if self.is_last_timeout {
+            rounds.become_candidate(view);
+        }
+        self.is_last_timeout = true;
     }
 
     /// Whether this server yields, and must not adopt the candidate because that has less history.
@@ -29,25 +33,16 @@ impl Yielding {
         view: &ElectionView,
         n: Notification,
     ) -> bool {
-        let own = (rounds.own.current_epoch, rounds.init_zxid());
-        if rounds.is_candidate || (n.vote.peer_epoch, n.vote.zxid) >= own {
+        let own = (rounds.own().current_epoch, rounds.init_zxid());
+        if rounds.is_candidate() || (n.vote.peer_epoch, n.vote.zxid) >= own {
             return false;
         }
-        self.is_last_timeout |= n.vote.election_epoch >= rounds.logical_clock;
+        self.is_last_timeout |= n.vote.election_epoch >= rounds.logical_clock();
         self.lagging.extend([n.sid, n.vote.id]);
         // One of them may have lost its disk, so they must not elect a leader among themselves.
         if view.has_all_quorums(&self.lagging) {
-            stop_yielding(rounds, view);
+            rounds.become_candidate(view);
         }
         true
-    }
-}
-
-/// A candidate that this server has already chosen has all of its history, and so keeps its vote.
-fn stop_yielding(rounds: &mut Rounds, view: &ElectionView) {
-    rounds.is_candidate = true;
-    if rounds.proposal.id == ServerId::NONE {
-        rounds.proposal = rounds.init_candidate(view);
-        rounds.send_notifications(view);
     }
 }

@@ -6,8 +6,8 @@
 //!   can truncate the log of a voter that connects late.
 
 use super::known_histories::{VoterHistory, history_end};
-use crate::proto::{ServerId, Zxid};
-use crate::zab::election::{ElectionAction, ElectionView, OwnHistory, Phase, Rounds};
+use crate::proto::Zxid;
+use crate::zab::election::{ElectionView, OwnHistory, Phase, Rounds};
 use crate::zab::{Candidate, Vote};
 
 /// The longest notification timeout of a voter without data, while it waits to hear all others.
@@ -16,16 +16,16 @@ pub const EMPTY_VOTER_ASK_MS: u64 = 800;
 /// Whether the vote is for this server with more history than it has. The others still repeat its
 /// earlier vote after it has restarted with an emptied or older disk.
 pub(crate) fn is_for_lost_history(rounds: &Rounds, vote: &Vote) -> bool {
-    let OwnHistory { current_epoch, last_logged_zxid, .. } = rounds.own;
+    let OwnHistory { current_epoch, last_logged_zxid, .. } = rounds.own();
     // The start of an epoch is in no log, so a restart forgets that zxid without any loss.
     let zxid = if vote.zxid.counter() == 0 { last_logged_zxid } else { vote.zxid };
-    vote.id == rounds.my_id && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
+    vote.id == rounds.my_id() && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
 }
 
 /// Observers have no vote to withhold, and their zxid is negative.
 fn counts_as_empty(rounds: &Rounds) -> bool {
     let zxid = rounds.init_zxid();
-    zxid == Zxid(0) || (rounds.own.has_lost_logs && zxid > Zxid(0))
+    zxid == Zxid(0) || (rounds.own().has_lost_logs && zxid > Zxid(0))
 }
 
 /// If this server has no data: one of the `others` that may have more than the candidate.
@@ -52,26 +52,9 @@ pub(crate) fn revoke_vote_for_stale_candidate(
     view: &ElectionView,
     others: &[VoterHistory],
 ) {
-    let has_chosen = rounds.phase != Phase::Idle && rounds.proposal.id != rounds.my_id;
-    if has_chosen && voter_with_more(rounds, view, others, rounds.proposal).is_some() {
-        restart_in_round(rounds, view, rounds.logical_clock.wrapping_add(1));
-    }
-}
-
-/// Within a round, votes only get better. So a vote can be taken back only by starting a later one.
-pub(crate) fn restart_in_round(rounds: &mut Rounds, view: &ElectionView, round: i64) {
-    rounds.phase = Phase::Looking;
-    rounds.vote_set.clear();
-    rounds.begin_round(view, round, None);
-    rounds.await_notification();
-}
-
-/// Stops counting the vote of `sid` in this round.
-pub(crate) fn withdraw_vote(rounds: &mut Rounds, view: &ElectionView, sid: ServerId) {
-    rounds.recvset.remove(&sid);
-    rounds.vote_set.remove(&sid);
-    if !rounds.has_quorum(view) {
-        rounds.phase = Phase::Looking;
+    let has_chosen = rounds.phase() != Phase::Idle && rounds.proposal().id != rounds.my_id();
+    if has_chosen && voter_with_more(rounds, view, others, rounds.proposal()).is_some() {
+        rounds.restart_in_round(view, rounds.logical_clock().wrapping_add(1));
     }
 }
 
@@ -79,11 +62,11 @@ pub(crate) fn withdraw_vote(rounds: &mut Rounds, view: &ElectionView, sid: Serve
 /// asked. If a short timer `is_running`, notifications do not restart it.
 pub(crate) fn keep_asking(rounds: &mut Rounds, others: &[VoterHistory], is_running: bool) {
     let is_waiting = counts_as_empty(rounds) && others.iter().any(|it| !it.is_shown);
-    if is_waiting && rounds.phase == Phase::Looking {
-        rounds.timeout_ms = rounds.timeout_ms.min(EMPTY_VOTER_ASK_MS);
-        rounds.actions.retain(|action| !matches!(action, ElectionAction::SetTimer { .. }));
+    if is_waiting && rounds.phase() == Phase::Looking {
+        rounds.limit_timeout(EMPTY_VOTER_ASK_MS);
+        rounds.keep_running_timer();
         if !is_running {
-            rounds.await_notification();
+            rounds.restart_timer();
         }
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::proto::{ServerId, Zxid};
 use crate::verifier::OracleSays;
-use crate::zab::election::{ElectionAction, ElectionView, Notification, Rounds};
+use crate::zab::election::{ElectionView, Notification, Rounds};
 
 /// Without the quick failover, the answers begin after so many timeouts.
 const JAVA_TIMEOUTS: u8 = 3;
@@ -29,17 +29,17 @@ pub(crate) struct WorseVotes {
 impl WorseVotes {
     /// Called with the vote of a server that follows or leads.
     pub(crate) fn note_follower(&mut self, rounds: &Rounds, n: Notification) {
-        let is_late = rounds.timeout_ms >= rounds.min_timeout_ms << UNREACHED_TIMEOUTS;
-        if is_late && n.vote.id == rounds.my_id {
+        let is_late = rounds.timeout_ms() >= rounds.min_timeout_ms() << UNREACHED_TIMEOUTS;
+        if is_late && n.vote.id == rounds.my_id() {
             self.unreached_by.insert(n.sid);
         }
     }
 
     pub(crate) fn answer(&self, rounds: &mut Rounds, view: &ElectionView, n: Notification) {
-        let is_worse = view.total_order_predicate(&rounds.proposal, &n.vote.candidate());
-        let is_late = rounds.timeout_ms >= rounds.min_timeout_ms << JAVA_TIMEOUTS;
-        if is_worse && view.valid_voter(rounds.my_id) && (self.answers_at_once || is_late) {
-            rounds.actions.push(ElectionAction::Answer { sid: n.sid, vote: rounds.get_vote() });
+        let is_worse = view.total_order_predicate(&rounds.proposal(), &n.vote.candidate());
+        let is_late = rounds.timeout_ms() >= rounds.min_timeout_ms() << JAVA_TIMEOUTS;
+        if is_worse && view.valid_voter(rounds.my_id()) && (self.answers_at_once || is_late) {
+            rounds.answer(n.sid);
         }
     }
 
@@ -59,9 +59,9 @@ impl WorseVotes {
             return self.answer(rounds, view, n);
         }
         // Once they can elect a leader, this server should soon ask for the outcome.
-        let others = rounds.recvset.keys().copied().filter(|it| *it != rounds.my_id);
+        let others = rounds.recvset().keys().copied().filter(|it| *it != rounds.my_id());
         if view.has_all_quorums(&others.chain([n.sid]).collect()) {
-            rounds.timeout_ms = rounds.timeout_ms.min(rounds.min_timeout_ms << JAVA_TIMEOUTS);
+            rounds.limit_timeout(rounds.min_timeout_ms() << JAVA_TIMEOUTS);
         }
     }
 }

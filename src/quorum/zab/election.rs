@@ -2,6 +2,8 @@
 //!
 //! Java's loop blocks on a queue. Here each turn of it is a call, [`Rounds::on_timeout`] or
 //! [`Rounds::on_notification`], which leaves [actions](ElectionAction) for the electing thread.
+//! Only this file changes the state, and `assert_invariants` says what holds between two events. The last
+//! `impl` block has the changes that our additions may ask for.
 //!
 //! Differences from Java:
 //! - The server's own vote counts at once, instead of coming back through the queues.
@@ -92,27 +94,27 @@ pub(crate) enum Phase {
 /// The elections of a server. It lives as long as the server, because the number of the round does.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Rounds {
-    pub(crate) my_id: ServerId,
-    pub(crate) own: OwnHistory,
+    my_id: ServerId,
+    own: OwnHistory,
     /// Whether this server proposes itself. In Java it always does.
-    pub(crate) is_candidate: bool,
-    pub(crate) phase: Phase,
+    is_candidate: bool,
+    phase: Phase,
     /// The number of the round.
-    pub logical_clock: i64,
+    logical_clock: i64,
     /// `proposedLeader`, `proposedZxid` and `proposedEpoch`.
-    pub proposal: Candidate,
+    proposal: Candidate,
     /// The votes of this round.
-    pub(crate) recvset: BTreeMap<ServerId, Vote>,
+    recvset: BTreeMap<ServerId, Vote>,
     /// The votes of servers that follow or lead, of any round.
-    pub(crate) out_of_election: BTreeMap<ServerId, Vote>,
+    out_of_election: BTreeMap<ServerId, Vote>,
     /// The servers that agreed with the proposal at the last count.
-    pub(crate) vote_set: BTreeSet<ServerId>,
+    vote_set: BTreeSet<ServerId>,
     /// The notification timeout (`notTimeout`), and its limits.
-    pub(crate) timeout_ms: u64,
-    pub(crate) min_timeout_ms: u64,
+    timeout_ms: u64,
+    min_timeout_ms: u64,
     max_timeout_ms: u64,
-    /// The caller takes these after each event.
-    pub(crate) actions: Vec<ElectionAction>,
+    /// The actions of the present event. [`Rounds::finish_event`] hands them out.
+    actions: Vec<ElectionAction>,
 }
 
 impl Rounds {
@@ -137,7 +139,8 @@ impl Rounds {
 
     /// The part before the loop: begins the next round with a vote for this server.
     pub fn look_for_leader(&mut self, view: &ElectionView, own: OwnHistory) {
-        (self.own, self.phase) = (own, Phase::Looking);
+        self.own = own;
+        self.phase = Phase::Looking;
         self.forget_votes();
         self.timeout_ms = self.min_timeout_ms;
         self.begin_round(view, self.logical_clock.wrapping_add(1), None);
@@ -182,6 +185,51 @@ impl Rounds {
         self.await_notification();
     }
 
+    /// Ends an event, and returns its actions.
+    pub fn finish_event(&mut self) -> Vec<ElectionAction> {
+        if self.phase == Phase::Idle {
+            self.forget_votes();
+        }
+        self.assert_invariants();
+        std::mem::take(&mut self.actions)
+    }
+
+    /// These hold whatever other servers send, and however the members change. So a rising round is not
+    /// among them, because a sender can make it overflow. Nor is a quorum during the wait for a better
+    /// vote, because a voter can change its vote.
+    fn assert_invariants(&self) {
+        for vote in self.recvset.values() {
+            assert_eq!(vote.election_epoch, self.logical_clock, "only votes of this round count");
+        }
+        for vote in self.out_of_election.values() {
+            let has_leader = matches!(vote.state, ServerState::Following | ServerState::Leading);
+            assert!(has_leader, "a server that is out of the election has a leader");
+        }
+        if self.phase == Phase::Finalizing {
+            assert!(!self.recvset.is_empty(), "the wait for a better vote follows a vote");
+            let have_voted = self.vote_set.iter().all(|sid| self.recvset.contains_key(sid));
+            assert!(have_voted, "each supporter has voted in this round");
+        }
+        let longest_ms = self.max_timeout_ms.max(self.min_timeout_ms);
+        assert!((1..=longest_ms).contains(&self.timeout_ms), "the timeout is within its limits");
+
+        let mut is_decided = false;
+        let mut last_broadcast = None;
+        for action in &self.actions {
+            assert!(!is_decided, "no action follows the decision");
+            is_decided = matches!(action, ElectionAction::Decided { .. });
+            if let ElectionAction::Broadcast(vote) = action {
+                last_broadcast = Some(*vote);
+            }
+        }
+        if !self.actions.is_empty() {
+            assert_eq!(is_decided, self.phase == Phase::Idle, "an election ends with its decision");
+        }
+        if !is_decided && let Some(vote) = last_broadcast {
+            assert_eq!(vote, self.get_vote(), "the last broadcast has the present vote");
+        }
+    }
+
     /// `case LOOKING`.
     fn received_looking_notification(&mut self, view: &ElectionView, n: Notification) {
         if self.lacks_database(&n.vote) {
@@ -200,7 +248,7 @@ impl Rounds {
     }
 
     /// Joins the sender's leader, if a quorum follows that server.
-    pub(crate) fn received_following_notification(&mut self, view: &ElectionView, n: Notification) {
+    fn received_following_notification(&mut self, view: &ElectionView, n: Notification) {
         if n.vote.election_epoch == self.logical_clock {
             self.record(n);
             if self.check_leader(view, &self.recvset, &n.vote) {
@@ -216,7 +264,7 @@ impl Rounds {
         }
     }
 
-    pub(crate) fn received_leading_notification(&mut self, view: &ElectionView, n: Notification) {
+    fn received_leading_notification(&mut self, view: &ElectionView, n: Notification) {
         self.received_following_notification(view, n);
         // Of two servers, the one that goes on alone has the oracle's permission. The other one
         // does not get it, but may follow (ZOOKEEPER-3922).
@@ -238,12 +286,7 @@ impl Rounds {
     }
 
     /// Begins a round with a vote for the better one of this server and `other`.
-    pub(crate) fn begin_round(
-        &mut self,
-        view: &ElectionView,
-        round: i64,
-        other: Option<Candidate>,
-    ) {
+    fn begin_round(&mut self, view: &ElectionView, round: i64, other: Option<Candidate>) {
         self.logical_clock = round;
         self.recvset.clear();
         let own = self.init_candidate(view);
@@ -251,8 +294,9 @@ impl Rounds {
         self.send_notifications(view);
     }
 
-    pub(crate) fn send_notifications(&mut self, view: &ElectionView) {
-        let (sid, vote) = (self.my_id, self.get_vote());
+    fn send_notifications(&mut self, view: &ElectionView) {
+        let sid = self.my_id;
+        let vote = self.get_vote();
         self.actions.push(ElectionAction::Broadcast(vote));
         if view.valid_voter(sid) && view.valid_voter(vote.id) && self.init_zxid() != Zxid::NONE {
             self.recvset.insert(sid, vote);
@@ -260,12 +304,12 @@ impl Rounds {
     }
 
     /// `recvset.put`. Compat: Java drops the version, which [`Vote::agrees_with`] looks at.
-    pub(crate) fn record(&mut self, n: Notification) {
+    fn record(&mut self, n: Notification) {
         self.recvset.insert(n.sid, Vote { version: 0, ..n.vote });
     }
 
     /// Begins the wait for a better vote, if a quorum agrees with the proposal.
-    pub(crate) fn count_votes(&mut self, view: &ElectionView) {
+    fn count_votes(&mut self, view: &ElectionView) {
         if !self.recvset.is_empty() {
             self.vote_set = get_vote_tracker(&self.recvset, &self.get_vote());
             if self.has_quorum(view) {
@@ -274,26 +318,27 @@ impl Rounds {
         }
     }
 
-    /// An oracle would take the empty set for a quorum.
+    /// `termPredicate` of Java 3.4, and `voteSet.hasAllQuorums` later. An oracle would take
+    /// the empty set for a quorum.
     pub(crate) fn has_quorum(&self, view: &ElectionView) -> bool {
         !self.vote_set.is_empty() && view.has_all_quorums(&self.vote_set)
     }
 
     /// `recvqueue.poll(notTimeout)`.
-    pub(crate) fn await_notification(&mut self) {
+    fn await_notification(&mut self) {
         if self.phase == Phase::Looking {
             self.actions.push(ElectionAction::SetTimer { after_ms: self.timeout_ms });
         }
     }
 
     /// `recvqueue.poll(finalizeWait)`.
-    pub(crate) fn await_better_vote(&mut self) {
+    fn await_better_vote(&mut self) {
         self.phase = Phase::Finalizing;
         self.actions.push(ElectionAction::SetTimer { after_ms: FINALIZE_WAIT_MS });
     }
 
     /// `setPeerState` and `leaveInstance`.
-    pub(crate) fn leave_instance(&mut self, vote: Vote) {
+    fn leave_instance(&mut self, vote: Vote) {
         assert_ne!(self.phase, Phase::Idle, "an election is decided once");
         self.phase = Phase::Idle;
         let state = match self.own.learner_type {
@@ -305,7 +350,7 @@ impl Rounds {
         self.actions.push(ElectionAction::Decided { vote, state, answer: BTreeSet::new() });
     }
 
-    pub(crate) fn forget_votes(&mut self) {
+    fn forget_votes(&mut self) {
         self.recvset.clear();
         self.out_of_election.clear();
         self.vote_set.clear();
@@ -325,8 +370,10 @@ impl Rounds {
     }
 
     /// `getInitId`, `getInitLastLoggedZxid` and `getPeerEpoch`.
-    pub(crate) fn init_candidate(&self, view: &ElectionView) -> Candidate {
-        let (id, own, config) = (self.my_id, self.own, view.membership.committed());
+    fn init_candidate(&self, view: &ElectionView) -> Candidate {
+        let id = self.my_id;
+        let own = self.own;
+        let config = view.membership.committed();
         let can_lead = config.is_voter(id) && config.weight(id) != 0;
         if can_lead && self.is_candidate && own.learner_type == LearnerType::Participant {
             Candidate { id, zxid: own.last_logged_zxid, peer_epoch: own.current_epoch }
@@ -344,10 +391,179 @@ impl Rounds {
     }
 }
 
+/// The state, for reading.
+impl Rounds {
+    pub(crate) fn my_id(&self) -> ServerId {
+        self.my_id
+    }
+
+    pub(crate) fn own(&self) -> OwnHistory {
+        self.own
+    }
+
+    pub(crate) fn is_candidate(&self) -> bool {
+        self.is_candidate
+    }
+
+    pub(crate) fn phase(&self) -> Phase {
+        self.phase
+    }
+
+    /// The number of the round.
+    pub fn logical_clock(&self) -> i64 {
+        self.logical_clock
+    }
+
+    /// The candidate for which this server votes.
+    pub fn proposal(&self) -> Candidate {
+        self.proposal
+    }
+
+    pub(crate) fn recvset(&self) -> &Votes {
+        &self.recvset
+    }
+
+    pub(crate) fn vote_set(&self) -> &BTreeSet<ServerId> {
+        &self.vote_set
+    }
+
+    pub(crate) fn timeout_ms(&self) -> u64 {
+        self.timeout_ms
+    }
+
+    pub(crate) fn min_timeout_ms(&self) -> u64 {
+        self.min_timeout_ms
+    }
+
+    /// The winner's vote and this server's role, if the present event has ended the election.
+    pub(crate) fn decision(&self) -> Option<(Vote, ServerState)> {
+        match self.actions.last() {
+            Some(ElectionAction::Decided { vote, state, .. }) => Some((*vote, *state)),
+            _ => None,
+        }
+    }
+}
+
+/// The changes that our additions may ask for. Java has none of them.
+impl Rounds {
+    /// Sets whether this server proposes itself in the election that begins next.
+    pub(crate) fn set_candidacy(&mut self, is_candidate: bool) {
+        self.is_candidate = is_candidate;
+    }
+
+    /// Proposes this server after all. A candidate that it has already chosen has all of its history,
+    /// and so keeps the vote.
+    pub(crate) fn become_candidate(&mut self, view: &ElectionView) {
+        self.is_candidate = true;
+        if self.proposal.id == ServerId::NONE {
+            self.proposal = self.init_candidate(view);
+            self.send_notifications(view);
+        }
+    }
+
+    /// Joins the later round of another server, without its candidate. The timer goes on.
+    pub(crate) fn join_round(&mut self, view: &ElectionView, round: i64) {
+        self.begin_round(view, round, None);
+        self.count_votes(view);
+    }
+
+    /// Takes this server's vote back. That needs a later round: within a round, votes only get better.
+    pub(crate) fn restart_in_round(&mut self, view: &ElectionView, round: i64) {
+        self.phase = Phase::Looking;
+        self.vote_set.clear();
+        self.begin_round(view, round, None);
+        self.await_notification();
+    }
+
+    /// `case LOOKING` in this round or a later one, for a candidate that this server must not vote for.
+    pub(crate) fn count_without_adopting(&mut self, view: &ElectionView, n: Notification) {
+        self.phase = Phase::Looking;
+        if n.vote.election_epoch > self.logical_clock {
+            self.begin_round(view, n.vote.election_epoch, None);
+        }
+        self.record(n);
+        self.count_votes(view);
+        self.await_notification();
+    }
+
+    /// Counts a vote of this round, without ending the wait for a better vote.
+    pub(crate) fn count_while_finalizing(&mut self, n: Notification) {
+        self.record(n);
+        self.vote_set = get_vote_tracker(&self.recvset, &self.get_vote());
+    }
+
+    /// `case FOLLOWING` or `case LEADING`, even during the wait for a better vote.
+    pub(crate) fn count_for_other_leader(&mut self, view: &ElectionView, n: Notification) {
+        match n.vote.state {
+            ServerState::Leading => self.received_leading_notification(view, n),
+            _ => self.received_following_notification(view, n),
+        }
+        self.await_notification();
+    }
+
+    /// Stops counting the vote of `sid` in this round.
+    pub(crate) fn withdraw_vote(&mut self, view: &ElectionView, sid: ServerId) {
+        self.recvset.remove(&sid);
+        self.vote_set.remove(&sid);
+        if !self.has_quorum(view) {
+            self.phase = Phase::Looking;
+        }
+    }
+
+    /// Stops counting `sid` for the leader that it has last named.
+    pub(crate) fn forget_leader_of(&mut self, sid: ServerId) {
+        self.out_of_election.remove(&sid);
+    }
+
+    /// Sends this server's vote to one voter.
+    pub(crate) fn answer(&mut self, sid: ServerId) {
+        self.actions.push(ElectionAction::Answer { sid, vote: self.get_vote() });
+    }
+
+    /// Shortens the notification timeout, from the next timer on.
+    pub(crate) fn limit_timeout(&mut self, limit_ms: u64) {
+        self.timeout_ms = self.timeout_ms.min(limit_ms);
+    }
+
+    /// Takes back the timers of the present event, so that the running timer goes on.
+    pub(crate) fn keep_running_timer(&mut self) {
+        self.actions.retain(|action| !matches!(action, ElectionAction::SetTimer { .. }));
+    }
+
+    /// Begins the present wait again, be it for a notification or for a better vote.
+    pub(crate) fn restart_timer(&mut self) {
+        match self.phase {
+            Phase::Idle => {}
+            Phase::Looking => self.await_notification(),
+            Phase::Finalizing => self.await_better_vote(),
+        }
+    }
+
+    /// Decides for the proposal, before the running timer ends.
+    pub(crate) fn decide_now(&mut self) {
+        self.leave_instance(self.get_vote());
+    }
+
+    /// Decides for the proposal, in place of the wait for a better vote that this event has just begun.
+    pub(crate) fn decide_without_waiting(&mut self) {
+        let timer = self.actions.pop();
+        let expected = ElectionAction::SetTimer { after_ms: FINALIZE_WAIT_MS };
+        assert_eq!(timer, Some(expected), "the wait for a better vote has just begun");
+        self.decide_now();
+    }
+
+    /// Names the servers that are told of the [decision](Self::decision), if there is one.
+    pub(crate) fn announce_decision_to(&mut self, sids: BTreeSet<ServerId>) {
+        if let Some(ElectionAction::Decided { answer, .. }) = self.actions.last_mut() {
+            *answer = sids;
+        }
+    }
+}
+
 type Votes = BTreeMap<ServerId, Vote>;
 
 /// The servers whose `votes` agree with `vote`.
-pub(crate) fn get_vote_tracker(votes: &Votes, vote: &Vote) -> BTreeSet<ServerId> {
+fn get_vote_tracker(votes: &Votes, vote: &Vote) -> BTreeSet<ServerId> {
     votes.iter().filter(|(_, other)| vote.agrees_with(other)).map(|(sid, _)| *sid).collect()
 }
 

@@ -124,7 +124,7 @@ fn replay(scenario: &str) -> String {
             "avoids" => history.avoids.note(ServerId(rest.parse().unwrap()), false),
             "<" => {
                 let committed = config(&current, oracle != OracleSays::Nothing);
-                let mut membership = Membership::new(core.rounds.my_id, committed);
+                let mut membership = Membership::new(core.rounds.my_id(), committed);
                 if let Some(next) = &next {
                     membership = membership.with_last_seen(config(next, false));
                 }
@@ -384,8 +384,8 @@ impl World {
         let view = ElectionView { membership, oracle: OracleSays::Nothing };
         let nodes = histories.iter().enumerate().map(|(n, (_, _, clock))| {
             let id = ServerId(n as i64 + 1);
-            let mut core = ElectionCore::new(Rounds::new(id, 200, 60_000), true);
-            core.rounds.logical_clock = *clock;
+            let mut core =
+                ElectionCore::new(Rounds::new(id, 200, 60_000).after_round(*clock), true);
             if java >> n & 1 == 1 {
                 core = ElectionCore::new(core.rounds, false);
             }
@@ -436,8 +436,8 @@ impl World {
         let own_state = OwnElectionState {
             state,
             current_vote,
-            clock: node.core.rounds.logical_clock,
-            proposal: node.core.rounds.proposal,
+            clock: node.core.rounds.logical_clock(),
+            proposal: node.core.rounds.proposal(),
         };
         let sid = self.nodes[from].id;
         let reaction = react(&self.view.membership, &own_state, sid, Some(vote.state), vote, None);
@@ -465,12 +465,12 @@ impl World {
         let nodes = self.nodes.iter().map(|node| {
             let core = &node.core;
             (
-                core.rounds.logical_clock,
-                core.rounds.proposal,
-                &core.rounds.phase,
+                core.rounds.logical_clock(),
+                core.rounds.proposal(),
+                core.rounds.phase(),
                 &core.failover,
-                &core.rounds.recvset,
-                &core.rounds.out_of_election,
+                core.rounds.recvset(),
+                core.rounds.out_of_election(),
             )
         });
         let decided: Vec<_> = self.nodes.iter().map(|node| node.decided).collect();
@@ -705,13 +705,13 @@ proptest! {
             } else {
                 ElectionEvent::Notification(Notification { sid: ServerId(sid), vote })
             };
-            let before = world.nodes[0].core.rounds.logical_clock;
+            let before = world.nodes[0].core.rounds.logical_clock();
             world.happen(0, event);
             let node = &world.nodes[0];
             if let Some((vote, _)) = node.decided {
                 prop_assert!(world.view.membership.is_voter(vote.id));
             } else {
-                prop_assert!(node.core.rounds.logical_clock >= before);
+                prop_assert!(node.core.rounds.logical_clock() >= before);
             }
         }
     }

@@ -17,6 +17,17 @@ const OWN: OwnHistory = OwnHistory {
 const TIMEOUT: ElectionAction = SetTimer { after_ms: 300 };
 const FINALIZE: ElectionAction = SetTimer { after_ms: FINALIZE_WAIT_MS };
 
+/// For the tests of our additions.
+impl Rounds {
+    pub(crate) fn after_round(self, logical_clock: i64) -> Rounds {
+        Rounds { logical_clock, ..self }
+    }
+
+    pub(crate) fn out_of_election(&self) -> &Votes {
+        &self.out_of_election
+    }
+}
+
 struct Server {
     rounds: Rounds,
     view: ElectionView,
@@ -54,7 +65,7 @@ impl Server {
     /// Returns the actions after the last of these senders.
     fn hears(&mut self, senders: &[i64], state: ServerState, vote: Vote) -> &[ElectionAction] {
         for sid in senders.iter().copied().map(ServerId) {
-            self.rounds.actions.clear();
+            self.rounds.finish_event();
             let vote = Vote { state, version: 2, ..vote };
             self.rounds.on_notification(&self.view, Notification { sid, vote });
         }
@@ -62,7 +73,7 @@ impl Server {
     }
 
     fn times_out(&mut self, has_delivered: bool) -> &[ElectionAction] {
-        self.rounds.actions.clear();
+        self.rounds.finish_event();
         self.rounds.on_timeout(&self.view, has_delivered);
         &self.rounds.actions
     }
@@ -201,4 +212,33 @@ fn a_server_that_the_oracle_stops_follows_a_leader_without_a_quorum() {
     assert_eq!(server.hears(&[1], Leading, vote_for(1)), [TIMEOUT]);
     server.view.oracle = OracleSays::Stop;
     assert_eq!(server.hears(&[1], Leading, vote_for(1)), decided(vote_for(1), Following));
+}
+
+#[test]
+fn each_broken_invariant_is_noticed_at_the_end_of_the_event() {
+    let check = |expected: &str, damage: fn(&mut Rounds)| {
+        let mut server = server();
+        server.hears(&[1, 3], Looking, vote_for(3));
+        let mut rounds = server.rounds;
+        rounds.finish_event();
+        damage(&mut rounds);
+        let panic = std::panic::catch_unwind(move || rounds.finish_event()).expect_err(expected);
+        let formatted = panic.downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap();
+        assert!(message.contains(expected), "{message}");
+    };
+    check("only votes of this round", |rounds| rounds.logical_clock += 1);
+    check("has a leader", |rounds| rounds.out_of_election = rounds.recvset.clone());
+    check("follows a vote", |rounds| rounds.recvset.clear());
+    check("each supporter", |rounds| rounds.vote_set.extend([ServerId(5)]));
+    check("within its limits", |rounds| rounds.limit_timeout(0));
+    check("the present vote", |rounds| rounds.actions.push(Broadcast(vote_for(2))));
+    check("no action follows", |rounds| {
+        rounds.decide_now();
+        rounds.answer(ServerId(1));
+    });
+    check("ends with its decision", |rounds| {
+        rounds.decide_now();
+        rounds.phase = Phase::Looking;
+    });
 }
