@@ -1,7 +1,11 @@
 //! Runs elections (Java: `FastLeaderElection`). The electing thread feeds an
 //! [`ElectionCore`]. `WorkerReceiver` answers other servers, during elections and between them.
 //!
-//! Different from Java: there is no `WorkerSender`, because sending never blocks.
+//! A notification passes Java's four messengers:
+//!
+//! ```text
+//! election → WorkerSender → SendWorker ⇢ RecvWorker → WorkerReceiver → the other server's election
+//! ```
 
 use std::collections::BTreeSet;
 use std::io;
@@ -9,14 +13,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use crossbeam_channel::Sender;
+
 use super::election_core::{ElectionCore, ElectionEvent, ElectionStart};
 use super::election_peer::ElectionPeer;
+use super::inbox::{Inbox, Received};
 use super::notification::{self, NotificationMessage};
 use super::pacer::Pacer;
 use super::quorum_cnx_manager::QuorumCnxManager;
 use super::recv_worker::Message;
+use super::worker_sender::{self, ToSend};
 use crate::common::log::client_lines::Shown;
-use crate::common::sync::circular_blocking_queue::{CircularBlockingQueue, Polled};
+use crate::common::sync::circular_blocking_queue::Polled;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
@@ -29,8 +37,6 @@ use crate::zab::election::{ElectionAction, ElectionView, Notification, Rounds};
 use crate::zab::election_replies::{OwnElectionState, react};
 use crate::zab::{Membership, ServerState, Vote};
 
-/// The number of notifications that may wait for the electing thread. The oldest are dropped.
-const INBOX_CAPACITY: usize = 1000;
 /// The pause between two answers to a server that no configuration names.
 const ANSWER_PAUSE: Duration = Duration::from_millis(20);
 /// The pause between two queries to the voters of a configuration that others have reported.
@@ -51,17 +57,13 @@ pub struct FastLeaderElection {
 struct Shared {
     peer: Arc<dyn ElectionPeer>,
     manager: Arc<QuorumCnxManager>,
-    inbox: Arc<CircularBlockingQueue<Inbox>>,
+    inbox: Inbox,
     /// The electing thread takes this out for the time of the election.
     core: Mutex<Option<ElectionCore>>,
-    /// The round and the proposal, for answers. The electing thread writes them before it sends
-    /// anything.
-    ///
-    /// A sending thread holds this lock from the moment at which it chooses the message. Only the
-    /// latest message for a server counts, so an outdated answer must not replace a newer vote. In
-    /// Java that can lose a vote. Sending only puts the message into a queue; logging and
-    /// connecting happen without the lock.
-    published: Mutex<Vote>,
+    /// A sending thread holds this lock from the moment at which it chooses the message until the
+    /// message is queued. Only the latest message for a server counts, so an outdated answer must not
+    /// replace a newer vote. In Java that can lose a vote.
+    outgoing: Mutex<Outgoing>,
     /// The newer configurations that other servers have named.
     gossip: Mutex<ConfigGossip>,
     /// Answers to servers that no configuration names.
@@ -70,6 +72,23 @@ struct Shared {
     config_queries: Mutex<Pacer<Zxid>>,
     /// The version of the last of these queries.
     last_queried: AtomicI64,
+}
+
+/// What this server tells others.
+struct Outgoing {
+    /// The round and the proposal, for answers. The electing thread writes them before it sends
+    /// anything.
+    vote: Vote,
+    /// The channel to `WorkerSender`; `None` after the shutdown.
+    sendqueue: Option<Sender<ToSend>>,
+}
+
+impl Outgoing {
+    fn send(&self, to_send: ToSend) {
+        if let Some(sendqueue) = &self.sendqueue {
+            let _ = sendqueue.send(to_send); // If `WorkerSender` has died, the server is stopping.
+        }
+    }
 }
 
 /// What a running election does besides its rounds.
@@ -94,16 +113,9 @@ impl Watch {
     }
 }
 
-enum Inbox {
-    Notification(Notification),
-    /// This server has stopped.
-    Lost(ServerId),
-    /// There is a new configuration, so the election has to start again.
-    Abandon,
-}
-
 impl FastLeaderElection {
-    /// Listens on the election port until the [shutdown](Self::shutdown). If no local address can
+    /// Starts `WorkerSender` and `WorkerReceiver`, and listens on the election port until the
+    /// [shutdown](Self::shutdown) (Java: `QuorumPeer.createElectionAlgorithm`). If no local address can
     /// be bound, `peer`'s listener hears of it (code 14).
     ///
     /// Errors: the system refuses threads or file descriptors.
@@ -114,14 +126,15 @@ impl FastLeaderElection {
             settings.cnx.min_notification_interval_ms,
             settings.cnx.max_notification_interval_ms,
         );
-        let published = rounds.get_vote();
+        let vote = rounds.get_vote();
         let core = ElectionCore::new(rounds, peer.has_quick_failover());
-        let inbox = Arc::new(CircularBlockingQueue::new(INBOX_CAPACITY));
-        let absent = Arc::clone(&inbox);
+        let inbox = Inbox::new();
+        let absent = inbox.clone();
         let on_lost = Box::new(move |sid| {
-            absent.offer(Inbox::Lost(sid));
+            absent.offer(Received::Lost(sid));
         });
         let manager = Arc::new(QuorumCnxManager::new(Arc::clone(&peer), on_lost)?);
+        let (sendqueue, sender) = worker_sender::start(&*peer, Arc::clone(&manager))?;
 
         let gossip = ConfigGossip::new(peer.are_peers_authenticated());
         let shared = Arc::new(Shared {
@@ -129,14 +142,14 @@ impl FastLeaderElection {
             manager,
             inbox,
             core: Mutex::new(Rank::Leaf, Some(core)),
-            published: Mutex::new(Rank::Inbox, published),
+            outgoing: Mutex::new(Rank::Inbox, Outgoing { vote, sendqueue: Some(sendqueue) }),
             gossip: Mutex::new(Rank::Leaf, gossip),
             answers: Mutex::new(Rank::Leaf, Pacer::new(ANSWER_PAUSE)),
             config_queries: Mutex::new(Rank::Leaf, Pacer::new(ASK_PAUSE)),
             last_queried: AtomicI64::new(0),
         });
         let election =
-            Self { threads: Mutex::new(Rank::Leaf, Vec::new()), shared: Arc::clone(&shared) };
+            Self { threads: Mutex::new(Rank::Leaf, vec![sender]), shared: Arc::clone(&shared) };
         let name = format!("WorkerReceiver[myid={}]", shared.peer.my_id());
         let listener = Arc::clone(shared.peer.listener());
         let receiving = Arc::clone(&shared);
@@ -176,31 +189,29 @@ impl FastLeaderElection {
     /// vote, not of the last one that they were sent.
     pub fn role_changed(&self) {
         let peer = &self.shared.peer;
-        let published = self.shared.published.lock();
+        let outgoing = self.shared.outgoing.lock();
         let state = peer.server_state();
         if state != ServerState::Looking {
             let vote = Vote { state, ..peer.current_vote() };
-            self.shared.manager.supersede(&self.shared.encode(&vote));
+            outgoing.send(ToSend::Outcome { message: self.shared.encode(&vote) });
         }
-        drop(published);
     }
 
     /// Tells the voters that this server hears nothing from its leader, or as a leader from its quorum.
     /// Those with news answer.
     pub fn report_silence(&self) {
-        let Shared { peer, manager, published, .. } = &*self.shared;
-        let published = published.lock();
+        let peer = &self.shared.peer;
+        let outgoing = self.shared.outgoing.lock();
         let vote = Vote { state: peer.server_state(), ..peer.current_vote() };
-        let voters = self.shared.others();
-        let unconnected = manager.queue(&voters, &self.shared.encode_with(&vote, true));
-        drop(published);
-        manager.connect_to(&unconnected);
+        let message = self.shared.encode_with(&vote, true);
+        outgoing.send(ToSend::Notification { sids: self.shared.others(), message });
     }
 
     /// Ends a running [`look_for_leader`](Self::look_for_leader), closes the port and all
     /// connections, and waits for all threads. Further calls do nothing.
     pub fn shutdown(&self) {
         self.shared.inbox.close();
+        self.shared.outgoing.lock().sendqueue = None;
         self.shared.manager.halt();
         let threads = std::mem::take(&mut *self.threads.lock());
         drop(threads);
@@ -239,14 +250,10 @@ impl Shared {
             self.peer.my_id(),
             start.own.last_logged_zxid
         );
-        // Servers that were down some time ago may be running now.
-        for item in self.inbox.drain() {
-            if let Inbox::Notification(_) = item {
-                self.inbox.offer(item);
-            }
-        }
+        self.forget_all_but_notifications();
         let mut event = ElectionEvent::Start(start);
-        let (mut wait_ms, mut deadline) = (0, None);
+        let mut wait_ms = 0;
+        let mut deadline = None;
         let mut watch = Watch::begin(self.peer.my_id());
         while self.peer.is_running() && self.peer.server_state() == ServerState::Looking {
             let actions = core.on_event(&self.view(), &self.peer.awaited_histories(), event);
@@ -267,12 +274,12 @@ impl Shared {
             }
             // An event that sets no timer does not change the running one.
             event = match self.poll_inbox(core, deadline, &mut watch, every_second) {
-                Polled::Item(Inbox::Notification(notification)) => {
+                Polled::Item(Received::Notification(notification)) => {
                     watch.heard.insert(notification.sid);
                     ElectionEvent::Notification(notification)
                 }
-                Polled::Item(Inbox::Lost(sid)) => ElectionEvent::Lost(sid),
-                Polled::Item(Inbox::Abandon) | Polled::Closed => return None,
+                Polled::Item(Received::Lost(sid)) => ElectionEvent::Lost(sid),
+                Polled::Item(Received::Abandon) | Polled::Closed => return None,
                 Polled::TimedOut => {
                     log::info!("Notification time out: {wait_ms} ms");
                     ElectionEvent::Timeout { has_delivered: self.manager.have_delivered() }
@@ -280,6 +287,17 @@ impl Shared {
             };
         }
         None
+    }
+
+    /// Servers that were down before this election may be running now.
+    fn forget_all_but_notifications(&self) {
+        // `WorkerReceiver` delivers under this lock, so no new notification overtakes the kept ones.
+        let _outgoing = self.outgoing.lock();
+        for entry in self.inbox.drain() {
+            if let Received::Notification(_) = entry {
+                self.inbox.offer(entry);
+            }
+        }
     }
 
     /// Waits for a message until `deadline`. Meanwhile says once a second which quorums a pending
@@ -291,7 +309,7 @@ impl Shared {
         deadline: Option<Instant>,
         watch: &mut Watch,
         every_second: &mut dyn FnMut(),
-    ) -> Polled<Inbox> {
+    ) -> Polled<Received> {
         loop {
             let now = Instant::now();
             if now >= watch.next_dial {
@@ -316,7 +334,7 @@ impl Shared {
             }
             let wake =
                 deadline.into_iter().chain(watch.isolated_at).fold(watch.next_report, Ord::min);
-            let polled = self.inbox.poll(Some(wake.saturating_duration_since(now)));
+            let polled = self.inbox.poll(wake.saturating_duration_since(now));
             if matches!(polled, Polled::TimedOut)
                 && watch.isolated_at.take_if(|at| Instant::now() >= *at).is_some()
                 && !self
@@ -338,54 +356,53 @@ impl Shared {
     fn carry_out(&self, core: &ElectionCore, actions: Vec<ElectionAction>) -> Option<Vote> {
         actions.iter().for_each(|action| self.log_action(action));
         let mut decided = None;
-        let mut unconnected = Vec::new();
         let mut reconnects = false;
-        let mut published = self.published.lock();
-        *published = core.rounds().get_vote();
+        let mut outgoing = self.outgoing.lock();
+        outgoing.vote = core.rounds().get_vote();
         for action in actions {
             match action {
                 ElectionAction::Broadcast(vote) => {
-                    unconnected.extend(self.queue(&self.others(), &vote));
+                    outgoing.send(self.notification(self.others(), &vote));
                 }
                 ElectionAction::Answer { sid, vote } => {
-                    unconnected.extend(self.queue(&[sid], &vote));
+                    outgoing.send(self.notification(vec![sid], &vote));
                 }
                 ElectionAction::Reconnect => reconnects = true,
                 ElectionAction::SetTimer { .. } => {}
                 ElectionAction::Decided { vote, state, answer } => {
-                    unconnected.extend(self.leave(&vote, state, answer));
+                    self.leave(&outgoing, &vote, state, answer);
                     decided = Some(vote);
                 }
             }
         }
-        drop(published);
-        self.manager.connect_to(&unconnected);
+        drop(outgoing);
         if reconnects {
             self.manager.connect_all();
         }
         decided
     }
 
-    /// Sets the peer's new state, and answers servers whose notifications came too late. Returns
-    /// those that need a connection for that.
+    /// Sets the peer's new state, and answers servers whose notifications came too late.
     fn leave(
         &self,
+        outgoing: &Outgoing,
         vote: &Vote,
         state: ServerState,
         mut answer: BTreeSet<ServerId>,
-    ) -> Vec<ServerId> {
+    ) {
         self.peer.set_current_vote(*vote);
         self.peer.set_server_state(state);
 
-        answer.extend(self.inbox.drain().into_iter().filter_map(|item| match item {
-            Inbox::Notification(Notification { sid, vote }) => {
-                (vote.state == ServerState::Looking).then_some(sid)
+        for entry in self.inbox.drain() {
+            if let Received::Notification(Notification { sid, vote }) = entry
+                && vote.state == ServerState::Looking
+            {
+                answer.insert(sid);
             }
-            Inbox::Lost(_) | Inbox::Abandon => None,
-        }));
+        }
         let outcome = Vote { state, ..*vote };
-        self.manager.supersede(&self.encode(&outcome));
-        self.queue(&answer.into_iter().collect::<Vec<_>>(), &outcome)
+        outgoing.send(ToSend::Outcome { message: self.encode(&outcome) });
+        outgoing.send(self.notification(Vec::from_iter(answer), &outcome));
     }
 
     /// All voters except this server.
@@ -394,9 +411,8 @@ impl Shared {
         self.peer.membership().voters().into_iter().filter(|sid| *sid != my_id).collect()
     }
 
-    /// See [`QuorumCnxManager::queue`].
-    fn queue(&self, sids: &[ServerId], vote: &Vote) -> Vec<ServerId> {
-        self.manager.queue(sids, &self.encode(vote))
+    fn notification(&self, sids: Vec<ServerId>, vote: &Vote) -> ToSend {
+        ToSend::Notification { sids, message: self.encode(vote) }
     }
 
     fn encode(&self, vote: &Vote) -> Vec<u8> {
@@ -475,7 +491,7 @@ impl Shared {
             && self.hear_config(&membership, sid, &received, config, is_vouched)
         {
             crate::client_line!(Info, "restarting leader election");
-            self.inbox.offer(Inbox::Abandon);
+            self.inbox.offer(Received::Abandon);
             return;
         }
         self.react(&membership, sid, &received, config.as_deref());
@@ -485,14 +501,14 @@ impl Shared {
     }
 
     fn answer_silence(&self, sid: ServerId, asked: &Vote) {
-        let published = self.published.lock();
+        let outgoing = self.outgoing.lock();
         let own = match self.peer.server_state() {
-            ServerState::Looking => *published,
+            ServerState::Looking => outgoing.vote,
             state => Vote { state, ..self.peer.current_vote() },
         };
-        let unconnected = silence::has_news(&own, asked).then(|| self.queue(&[sid], &own));
-        drop(published);
-        self.manager.connect_to(&unconnected.unwrap_or_default());
+        if silence::has_news(&own, asked) {
+            outgoing.send(self.notification(vec![sid], &own));
+        }
     }
 
     /// Called with the configuration in a notification. Returns true if this server has taken it
@@ -537,7 +553,7 @@ impl Shared {
 
     /// Tells the voters of a configuration our vote, so that they answer, and say what they have in
     /// effect. Each answer may lead here again, so this waits a while before it asks again.
-    fn ask_voters_of(&self, config: &QuorumVerifier, reporter: ServerId) {
+    fn ask_voters_of(&self, config: &Arc<QuorumVerifier>, reporter: ServerId) {
         let version = config.version();
         if !self.config_queries.lock().allows(version, Instant::now()) {
             return;
@@ -546,10 +562,9 @@ impl Shared {
         if self.last_queried.swap(version.0, Ordering::Relaxed) == version.0 {
             warn_of_unproven(reporter, version);
         }
-        let published = self.published.lock();
-        self.manager.ask(config, &self.encode(&published));
-        drop(published);
-        self.manager.dial(config);
+        let outgoing = self.outgoing.lock();
+        let message = self.encode(&outgoing.vote);
+        outgoing.send(ToSend::Query { config: Arc::clone(config), message });
     }
 
     fn read_config(
@@ -583,8 +598,9 @@ impl Shared {
         config: Option<&QuorumVerifier>,
     ) {
         let vote = &received.vote;
-        let published = self.published.lock();
-        let (clock, proposal) = (published.election_epoch, published.candidate());
+        let outgoing = self.outgoing.lock();
+        let clock = outgoing.vote.election_epoch;
+        let proposal = outgoing.vote.candidate();
         let state = self.peer.server_state();
         let own =
             OwnElectionState { state, current_vote: self.peer.current_vote(), clock, proposal };
@@ -595,15 +611,17 @@ impl Shared {
                 || (received.state == Some(ServerState::Looking)
                     && self.answers.lock().allows(sid, Instant::now()))
         };
-        let answer = reaction.answer.filter(|_| may_answer());
-        let unconnected = answer.map(|answer| self.queue(&[sid], &answer));
+        if let Some(answer) = reaction.answer
+            && may_answer()
+        {
+            outgoing.send(self.notification(vec![sid], &answer));
+        }
         if let Some(notification) = reaction.deliver {
             // Deliver it while the election still runs, which answers everything in the inbox at
             // its end.
-            self.inbox.offer(Inbox::Notification(notification));
+            self.inbox.offer(Received::Notification(notification));
         }
-        drop(published);
-        self.manager.connect_to(&unconnected.unwrap_or_default());
+        drop(outgoing);
         if membership.is_voter(sid)
             && let Some(sender) = received.state
         {

@@ -256,9 +256,9 @@ impl QuorumCnxManager {
     }
 
     /// Queues a message for each of these servers, in place of an unsent one. Works in memory only.
-    /// Returns the servers without a connection, for [`connect_to`](Self::connect_to).
+    /// Returns the servers without a connection.
     #[must_use]
-    pub(super) fn queue(&self, sids: &[ServerId], message: &[u8]) -> Vec<ServerId> {
+    fn queue(&self, sids: &[ServerId], message: &[u8]) -> Vec<ServerId> {
         let frame = send_worker::frame(message);
         let mut unconnected = Vec::new();
         for sid in sids {
@@ -279,9 +279,12 @@ impl QuorumCnxManager {
         unconnected
     }
 
-    /// Connects to these servers in the background. Does not block.
-    pub(super) fn connect_to(self: &Arc<Self>, sids: &[ServerId]) {
-        sids.iter().for_each(|sid| self.connect_one(*sid));
+    /// Queues a message for these servers, and makes the missing connections in the background. Does
+    /// not block.
+    pub(super) fn to_send(self: &Arc<Self>, sids: &[ServerId], message: &[u8]) {
+        for sid in self.queue(sids, message) {
+            self.connect_one(sid);
+        }
     }
 
     /// Replaces the last vote of a finished election, so that servers that connect later get this
