@@ -2,7 +2,8 @@
 //! shutdown (`ZooKeeperServer.startup`, `shutdown`).
 //!
 //! The start:
-//! 1. The chain, last stage first, because each stage passes requests on to the next.
+//! 1. The chain, in the role's `setup_request_processors`. The last stage starts first, because each
+//!    stage passes requests on to the next. [`StartingServer::startup`] does the other steps.
 //! 2. The gauges, and the connections that the last role has [held](super::held_clients).
 //! 3. The intake. Services come later, because earlier requests would be lost.
 //! 4. The role is told ([`Chain::opened`]). A leader then accepts the requests of its learners.
@@ -87,17 +88,42 @@ pub struct NotStarted {
     pub log: Option<Box<FileTxnSnapLog>>,
 }
 
-impl<C: Chain> RunningServer<C> {
-    /// Starts a server with its chain. A chain that writes a log takes `log` out of its holder.
-    pub fn start(
-        parts: Parts,
-        log: Option<FileTxnSnapLog>,
-        start_chain: impl FnOnce(&Arc<ZooKeeperServer>, &LogHolder) -> io::Result<C>,
-    ) -> Result<RunningServer<C>, NotStarted> {
-        let (slot, log) = (Arc::clone(&parts.slot), LogHolder::new(log));
+/// A server without threads, for which its role sets up the request processors.
+pub struct StartingServer {
+    server: Arc<ZooKeeperServer>,
+    slot: Arc<ServerSlot>,
+    current: Arc<CurrentServer>,
+    log: LogHolder,
+}
+
+impl StartingServer {
+    /// Creates the server. A read-only server has no `log`.
+    pub fn new(parts: Parts, log: Option<FileTxnSnapLog>) -> StartingServer {
+        let slot = Arc::clone(&parts.slot);
         let current = Arc::clone(&parts.current);
-        let server = ZooKeeperServer::new(parts);
-        let chain = match start_chain(&server, &log) {
+        StartingServer {
+            server: ZooKeeperServer::new(parts),
+            slot,
+            current,
+            log: LogHolder::new(log),
+        }
+    }
+
+    /// The shared state.
+    pub fn server(&self) -> &Arc<ZooKeeperServer> {
+        &self.server
+    }
+
+    /// A chain that writes the log takes it out of this holder.
+    pub fn log(&self) -> &LogHolder {
+        &self.log
+    }
+
+    /// `ZooKeeperServer.startup`, after `setupRequestProcessors`: starts the services, and lets clients
+    /// in. If the `chain` could not be set up, this ends the server, and returns the log.
+    pub fn startup<C: Chain>(self, chain: io::Result<C>) -> Result<RunningServer<C>, NotStarted> {
+        let StartingServer { server, slot, current, log } = self;
+        let chain = match chain {
             Ok(chain) => chain,
             // The stages that were started have been dropped, which ends them.
             Err(error) => {
@@ -119,7 +145,9 @@ impl<C: Chain> RunningServer<C> {
             Err(error) => Err(NotStarted { error, log: running.shutdown().map(Box::new) }),
         }
     }
+}
 
+impl<C: Chain> RunningServer<C> {
     fn open(&mut self) -> io::Result<()> {
         let server = &self.server;
         gauges::register(server);
@@ -142,7 +170,8 @@ impl<C: Chain> RunningServer<C> {
 
     /// Starts the services of all roles. To add one, start it here.
     fn start_services(&mut self) -> io::Result<()> {
-        let (server, services) = (&self.server, &mut self.services);
+        let server = &self.server;
+        let services = &mut self.services;
         let expirer = Arc::clone(server) as Arc<dyn SessionExpirer>;
         for tracker in server.role().start_session_tracker(expirer, server.listener())? {
             services.push(Box::new(tracker));

@@ -8,9 +8,10 @@ use super::chain::log_stage;
 use super::chain::prep_request_processor;
 use super::chain::request_processor::RequestProcessor;
 use super::chain::stage::Stage;
+use super::chain::sync_request_processor::LogHolder;
 use super::cnxn::server_slot::ServerSlot;
 use super::prep::{PrepOptions, PrepState};
-use super::running_server::{Chain, RunningServer};
+use super::running_server::{Chain, RunningServer, StartingServer};
 use super::state::intake::FirstStage;
 use super::state::restore::{self, Restored};
 use super::state::server_role::ServerRole;
@@ -20,7 +21,7 @@ use super::state::zookeeper_server::{CurrentServer, Parts, ZooKeeperServer};
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::thread::ServerListener;
 use crate::persistence::{FileTxnSnapLog, PersistenceError};
-use crate::proto::ServerId;
+use crate::proto::{ServerId, Zxid};
 use crate::session::{
     SessionExpirer, SessionTrackerImpl, SessionTrackerSettings, SessionTrackerThread,
 };
@@ -42,7 +43,8 @@ pub enum StartError {
     Io(#[from] io::Error),
 }
 
-/// Loads the data and starts a server, which serves the clients of `slot`.
+/// Loads the data and starts a server, which serves the clients of `slot` (Java:
+/// `ZooKeeperServer.startdata` and `startup`).
 pub fn start(
     slot: &Arc<ServerSlot>,
     current: &Arc<CurrentServer>,
@@ -51,14 +53,10 @@ pub fn start(
     auth_helper: AuthenticationHelper,
     listener: &Arc<dyn ServerListener>,
 ) -> Result<StandaloneServer, StartError> {
-    let (config, metrics) = (slot.config(), slot.metrics_arc());
+    let config = slot.config();
+    let metrics = slot.metrics_arc();
     let Restored { tree, sessions, has_whole_snapshot, has_removed_ephemerals } =
-        restore::restore(&mut snap_log, &config.data, &metrics)?;
-    if !snap_log.is_new() && snap_log.lacks_logs()? {
-        log::warn!("{}", restore::describe_missing_logs(&snap_log));
-    } else {
-        snap_log.mark_logs_complete()?;
-    }
+        load_data(&mut snap_log, slot)?;
     let tracker = Arc::new(SessionTrackerImpl::new(
         SessionTrackerSettings {
             tick_time_ms: config.sessions.tick_time_ms,
@@ -92,24 +90,44 @@ pub fn start(
         auth_helper,
         listener: Arc::clone(listener),
     };
-    let started = RunningServer::start(parts, Some(snap_log), |server, log| {
-        if needs_snapshot {
-            // Java writes it before it serves. Until it is complete the logs hold the same data.
-            server.snapshots().start();
-        }
-        let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
-        let sync = log_stage::start(server, log, last)?;
-        let options = PrepOptions::new(
-            &config.data,
-            &config.packets,
-            &config.containers,
-            config.reconfig_enabled,
-        );
-        let state = PrepState::new(last_zxid, options);
-        let first = prep_request_processor::start(server, state, sync)?;
-        Ok(StandaloneChain { server: Arc::clone(server), first })
-    });
-    started.map_err(|failed| failed.error.into())
+    let starting = StartingServer::new(parts, Some(snap_log));
+    if needs_snapshot {
+        // Java writes it before it serves. Until it is complete the logs hold the same data.
+        starting.server().snapshots().start();
+    }
+    let chain = setup_request_processors(starting.server(), starting.log(), last_zxid);
+    starting.startup(chain).map_err(|failed| failed.error.into())
+}
+
+/// `ZooKeeperServer.loadData`: reads the newest snapshot, and replays the logs.
+fn load_data(snap_log: &mut FileTxnSnapLog, slot: &ServerSlot) -> Result<Restored, StartError> {
+    let restored = restore::restore(snap_log, &slot.config().data, slot.metrics())?;
+    if !snap_log.is_new() && snap_log.lacks_logs()? {
+        log::warn!("{}", restore::describe_missing_logs(snap_log));
+    } else {
+        snap_log.mark_logs_complete()?;
+    }
+    Ok(restored)
+}
+
+/// `ZooKeeperServer.setupRequestProcessors`.
+fn setup_request_processors(
+    server: &Arc<ZooKeeperServer>,
+    log: &LogHolder,
+    last_zxid: Zxid,
+) -> io::Result<StandaloneChain> {
+    let config = server.config();
+    let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
+    let sync = log_stage::start(server, log, last)?;
+    let options = PrepOptions::new(
+        &config.data,
+        &config.packets,
+        &config.containers,
+        config.reconfig_enabled,
+    );
+    let state = PrepState::new(last_zxid, options);
+    let first = prep_request_processor::start(server, state, sync)?;
+    Ok(StandaloneChain { server: Arc::clone(server), first })
 }
 
 /// The processors of a standalone server.

@@ -38,7 +38,7 @@ use zabkeeper::server::prep::{PrepOptions, PrepState};
 use zabkeeper::server::report::PeerReport;
 use zabkeeper::server::request::Request;
 use zabkeeper::server::request_body::RequestBody;
-use zabkeeper::server::running_server::{Chain, RunningServer};
+use zabkeeper::server::running_server::{Chain, RunningServer, StartingServer};
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::server::state::committed_log::CommittedLog;
 use zabkeeper::server::state::intake::FirstStage;
@@ -212,7 +212,9 @@ fn start_chain(server: &Arc<ZooKeeperServer>, log: &LogHolder) -> io::Result<Sta
 
 fn lead(process: &mut Process) -> RunningServer<Stage> {
     let log = process.snap_log.take();
-    RunningServer::start(process.parts(SingleVoterLeader), log, start_chain).ok().unwrap()
+    let starting = StartingServer::new(process.parts(SingleVoterLeader), log);
+    let chain = start_chain(starting.server(), starting.log());
+    starting.startup(chain).ok().unwrap()
 }
 
 fn check_closed(address: SocketAddr) {
@@ -339,10 +341,10 @@ fn a_server_starts_and_ends_in_one_order() {
     let traced = || Traced { trace: Arc::clone(&trace), slot: Arc::clone(process.factory.slot()) };
     let parts = process.parts(traced());
     let log = process.snap_log.take();
-    let running = RunningServer::start(parts, log, |server, log| {
-        trace.lock().unwrap().push("chain");
-        Ok(TracedChain(traced(), start_chain(server, log)?))
-    });
+    let starting = StartingServer::new(parts, log);
+    trace.lock().unwrap().push("chain");
+    let chain = start_chain(starting.server(), starting.log()).unwrap();
+    let running = starting.startup(Ok(TracedChain(traced(), chain)));
     assert!(running.ok().unwrap().shutdown().is_some());
     // The role is asked about clients twice: first for the held ones.
     let expected = ["chain", "gauges", "clients", "opened", "services", "clients", "end of chain"];
@@ -361,7 +363,9 @@ fn a_start_that_fails_ends_what_was_started_and_gives_the_log_back() {
     let starts: [(StartChain, &str); 2] =
         [(refused, "no thread is left"), (start_chain, "Non-positive period.")];
     for (start, why) in starts {
-        let Err(failed) = RunningServer::start(process.parts(SingleVoterLeader), log, start) else {
+        let starting = StartingServer::new(process.parts(SingleVoterLeader), log);
+        let chain = start(starting.server(), starting.log());
+        let Err(failed) = starting.startup(chain) else {
             panic!("{why}");
         };
         assert_eq!(failed.error.to_string(), why);

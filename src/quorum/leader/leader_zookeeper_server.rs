@@ -41,7 +41,7 @@ use crate::server::cnxn::server_cnxn::ServerCnxn;
 use crate::server::prep::{Ensemble, PrepOptions, PrepState};
 use crate::server::report::{LearnerReport, MemberReport, ObserverReport, PeerReport, QuorumConf};
 use crate::server::request::Request;
-use crate::server::running_server::{Chain, NotStarted, RunningServer};
+use crate::server::running_server::{Chain, NotStarted, RunningServer, StartingServer};
 use crate::server::state::intake::FirstStage;
 use crate::server::state::server_role::{Revalidation, ServerRole, shared_outstanding_limit};
 use crate::server::state::server_stats::BufferSizes;
@@ -278,7 +278,8 @@ pub(super) fn start(
     start: Zxid,
     log: FileTxnSnapLog,
 ) -> Result<LeaderZooKeeperServer, NotStarted> {
-    let (peer, db) = (leader.peer(), leader.db());
+    let peer = leader.peer();
+    let db = leader.db();
     let tracker = Arc::new(LeaderSessionTracker::new(
         SessionTrackerSettings { tick_time_ms: peer.tick_time_ms(), server_id: peer.my_id() },
         peer.settings().local_sessions_enabled,
@@ -293,10 +294,12 @@ pub(super) fn start(
     });
     let parts =
         peer.server_parts(Arc::clone(&role) as _, Arc::clone(&tracker) as _, db, log.snap_log());
-    RunningServer::start(parts, Some(log), |server, log| {
-        let _ = role.server.set(Arc::downgrade(server)); // Once for each role.
-        LeaderChain::start(leader, tracker, server, start, log)
-    })
+    let starting = StartingServer::new(parts, Some(log));
+    let server = starting.server();
+    let _ = role.server.set(Arc::downgrade(server)); // Once for each role.
+    let chain =
+        LeaderChain::setup_request_processors(leader, tracker, server, start, starting.log());
+    starting.startup(chain)
 }
 
 /// The processors of a leader.
@@ -308,7 +311,8 @@ pub(super) struct LeaderChain {
 }
 
 impl LeaderChain {
-    fn start(
+    /// `LeaderZooKeeperServer.setupRequestProcessors`.
+    fn setup_request_processors(
         leader: &Arc<Leader>,
         tracker: Arc<LeaderSessionTracker>,
         server: &Arc<ZooKeeperServer>,

@@ -28,7 +28,7 @@ use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::request_processor::RequestProcessor;
 use crate::server::chain::sync_request_processor::LogHolder;
 use crate::server::cnxn::hold::HoldLimits;
-use crate::server::running_server::{Chain, NotStarted, RunningServer};
+use crate::server::running_server::{Chain, NotStarted, RunningServer, StartingServer};
 use crate::server::state::intake::FirstStage;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::LearnerSessionTracker;
@@ -96,10 +96,15 @@ impl LearnerZooKeeperServer {
         );
         database.show_config();
         let (database, log) = database.lend_log();
-        let started = RunningServer::start(parts, Some(log), |server, log| {
-            LearnerChain::start(peer, kind, &queries, server, log)
-        });
-        let running = match started {
+        let starting = StartingServer::new(parts, Some(log));
+        let chain = LearnerChain::setup_request_processors(
+            peer,
+            kind,
+            &queries,
+            starting.server(),
+            starting.log(),
+        );
+        let running = match starting.startup(chain) {
             Ok(running) => running,
             Err(NotStarted { error, log }) => {
                 return Err((error, log.map(|log| Box::new(database.give_back(*log)))));
@@ -234,7 +239,8 @@ struct LearnerChain {
 }
 
 impl LearnerChain {
-    fn start(
+    /// `setupRequestProcessors` of `FollowerZooKeeperServer` and `ObserverZooKeeperServer`.
+    fn setup_request_processors(
         peer: &Arc<QuorumPeer>,
         kind: LearnerKind,
         queries: &Arc<LeaderQueries>,
@@ -245,7 +251,8 @@ impl LearnerChain {
             server.db().abandon_snapshot(); // No log would complete it.
             None
         } else {
-            let (link, metrics) = (Arc::clone(queries.link()), server.metrics_arc());
+            let link = Arc::clone(queries.link());
+            let metrics = server.metrics_arc();
             let peer = Arc::clone(peer);
             let before_append = Arc::new(move || peer.sync_activated_config());
             Some(TxnLogger::start(server, log, before_append, move |txns| {
@@ -254,7 +261,8 @@ impl LearnerChain {
         };
         let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
         let commit_processor = Arc::new(CommitProcessor::start(server, last)?);
-        let (server, queries) = (Arc::clone(server), Arc::clone(queries));
+        let server = Arc::clone(server);
+        let queries = Arc::clone(queries);
         let first =
             FollowerRequestProcessor { server, queries, next: Arc::clone(&commit_processor) as _ };
         Ok(LearnerChain { first, commit_processor, logger })

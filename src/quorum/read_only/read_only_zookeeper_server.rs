@@ -15,9 +15,10 @@ use crate::proto::{ServerId, SessionId};
 use crate::server::chain::final_request_processor::FinalRequestProcessor;
 use crate::server::chain::stage::Stage;
 use crate::server::report::QuorumConf;
-use crate::server::running_server::RunningServer;
+use crate::server::running_server::{RunningServer, StartingServer};
 use crate::server::state::server_role::ServerRole;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::session::LearnerSessionTracker;
 use zabkeeper_store::session::{
     SessionExpirer, SessionTracker, SessionTrackerSettings, SessionTrackerThread,
@@ -37,13 +38,17 @@ pub fn start(
     ));
     let role = ReadOnlyRole { peer: Arc::clone(peer), tracker: Arc::clone(&tracker) };
     let parts = peer.server_parts(Arc::new(role), tracker, db, snap);
-    let started = RunningServer::start(parts, None, |server, _| {
-        let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
-        read_only_request_processor::start(server, last)
-    });
-    let running = started.map_err(|failed| failed.error)?;
+    let starting = StartingServer::new(parts, None);
+    let chain = setup_request_processors(starting.server());
+    let running = starting.startup(chain).map_err(|failed| failed.error)?;
     log::info!("Read-only server started");
     Ok(running)
+}
+
+/// `ReadOnlyZooKeeperServer.setupRequestProcessors`.
+fn setup_request_processors(server: &Arc<ZooKeeperServer>) -> io::Result<Stage> {
+    let last = Arc::new(FinalRequestProcessor::new(Arc::clone(server)));
+    read_only_request_processor::start(server, last)
 }
 
 struct ReadOnlyRole {
