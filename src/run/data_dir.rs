@@ -10,7 +10,7 @@ use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileTxnSnapLog, PersistenceError, purge, snap_log_options};
 use crate::server::timers::datadir_cleanup_manager::DatadirCleanupManager;
 
-/// Opens the data directory. Creates it if the settings allow that.
+/// `new FileTxnSnapLog`: opens the data directory. Creates it if the settings allow that.
 pub(super) fn open_data_dir(
     config: &ServerConfig,
     is_lost_tail_fatal: bool,
@@ -27,13 +27,15 @@ pub(super) fn open_data_dir(
     })
 }
 
-/// Creates the timer that purges old files. Does not start it.
+/// `new DatadirCleanupManager`: creates the timer that purges old files. Does not start it.
 pub(super) fn cleanup_manager(
     settings: &PurgeSettings,
     snap_log: &FileTxnSnapLog,
 ) -> DatadirCleanupManager {
-    let (disk, count) = (Arc::clone(snap_log.disk()), settings.snap_retain_count);
-    let (logs, snapshots) = (snap_log.data_log_dir().to_owned(), snap_log.snap_dir().to_owned());
+    let disk = Arc::clone(snap_log.disk());
+    let count = settings.snap_retain_count;
+    let logs = snap_log.data_log_dir().to_owned();
+    let snapshots = snap_log.snap_dir().to_owned();
     let purge = move || {
         purge(&disk, &logs, &snapshots, usize::try_from(count).unwrap_or(0))
             .map(drop)

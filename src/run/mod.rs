@@ -1,8 +1,11 @@
-//! The process of a server: its start, its signals and its exit code.
+//! The process of a server: its start, its signals and its exit code. `docs/internals/start.md` follows
+//! the start beside Java's.
 
+mod admin;
 mod certificate_gauge;
 mod data_dir;
 mod metrics_page;
+mod quorum_peer;
 pub mod quorum_peer_main;
 mod quorum_roles;
 mod reload;

@@ -5,8 +5,8 @@ use std::io;
 use std::sync::Arc;
 
 use crate::persistence::FileSnap;
+use crate::quorum::election::FastLeaderElection;
 use crate::quorum::election::election_core::ElectionStart;
-use crate::quorum::election::{ElectionPeer, FastLeaderElection};
 use crate::quorum::leader;
 use crate::quorum::learner::{follower, observer};
 use crate::quorum::peer::quorum_peer::QuorumPeer;
@@ -23,10 +23,8 @@ pub(super) struct QuorumRoles {
 }
 
 impl QuorumRoles {
-    /// Starts the threads of the election.
-    pub(super) fn start(peer: &Arc<QuorumPeer>) -> io::Result<QuorumRoles> {
-        let peer: Arc<dyn ElectionPeer> = Arc::clone(peer) as _;
-        Ok(QuorumRoles { election: FastLeaderElection::start(peer)? })
+    pub(super) fn new(election: FastLeaderElection) -> QuorumRoles {
+        QuorumRoles { election }
     }
 
     /// Called when another configuration becomes active.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::server_process::Admin;
+use super::admin::Admin;
 use super::super_digest::{self, SuperDigest};
 use crate::admin::Reloaded;
 use crate::common::config::effective::{Effect, Source, Written, effective_options};

@@ -1,25 +1,27 @@
-//! Runs a serving process: handles signals, and returns the exit code.
+//! The main thread of a server: handles signals, waits for the end, and returns the exit code (Java:
+//! `quorumPeer.join`, `ZooKeeperServerShutdownHandler`).
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crossbeam_channel::{RecvTimeoutError, Sender, unbounded};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, unbounded};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use signal_hook::consts::SIGHUP;
+use signal_hook::iterator::{Handle, Signals};
 
 use super::reload::Reloader;
-use super::server_process::{ProcessResources, ServerProcess, Serving};
+use super::server_process::{ServerProcess, Serving};
 use super::signals;
-use super::start_failure::StartFailure;
+use super::start_failure::{StartFailure, unexpected};
 use super::temporary::{Temporary, watch_input};
-use crate::admin::{Agent, Reloaded};
+use crate::admin::Reloaded;
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
 use crate::common::os::allocator::return_unused_memory;
 use crate::common::os::exit_code::ExitCode;
-use crate::common::thread::{self, ServerListener, StoppableThread};
+use crate::common::thread::{self, OwnedThread, ServerListener, StoppableThread};
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
 
@@ -59,9 +61,10 @@ impl ServerListener for MainListener {
 }
 
 /// Prints the reason why the server does not start, to the log and to standard error.
-fn print_failure(error: &str) {
+fn report_failure((code, error): StartFailure) -> ExitCode {
     log::error!("{error}");
-    logging::write_to_stderr(error);
+    logging::write_to_stderr(&error);
+    code
 }
 
 /// Opens the audit log, if it is on.
@@ -78,9 +81,9 @@ pub(super) fn start_audit(
 }
 
 /// Tells the parent of a temporary server that it serves, and watches for the end of the parent.
-fn attach_to_parent<S: Serving>(
+fn attach_to_parent(
     temporary: &Temporary,
-    process: &ServerProcess<S>,
+    process: &ServerProcess,
     stop: &Sender<Event>,
 ) -> Option<StoppableThread> {
     let (port, admin) = process.ports();
@@ -97,128 +100,194 @@ fn attach_to_parent<S: Serving>(
     watcher.ok()
 }
 
-/// Starts a server, waits for a signal or a failure, and shuts it down. The arguments are those of
-/// [`ServerProcess::start`].
-pub(super) fn serve<S: Serving>(
-    config: &Arc<ServerConfig>,
-    mut reloader: Reloader,
-    agents: Vec<Agent>,
+/// What the main thread has from before the start until the exit.
+pub(super) struct MainThread {
+    shared: Arc<Shared>,
+    events: Receiver<Event>,
+    signals: Handle,
+    _signal_handler: OwnedThread,
+}
+
+/// What the main thread shares with the thread `SignalHandler`.
+struct Shared {
+    to_main: Sender<Event>,
+    audit: Option<Arc<ZkAuditProvider>>,
     temporary: Option<Arc<Temporary>>,
-    is_lost_tail_fatal: bool,
-    start: impl FnOnce(ProcessResources<'_>) -> Result<S, StartFailure>,
-) -> ExitCode {
-    let (stop, stopped) = unbounded();
-    // Do this first, so that no signal during a long start is lost.
-    let Ok(mut signals) = signals::take() else {
-        log::error!("Unexpected exception, exiting abnormally: cannot handle signals");
-        return ExitCode::UnexpectedError;
-    };
-    let audit = match start_audit(&config.audit, &config.system_properties) {
-        Ok(audit) => audit,
-        Err((code, error)) => {
-            print_failure(&error);
-            return code;
+    /// Whether a signal leads to an orderly shutdown. The main thread sets this after the start, and the
+    /// first signal clears it.
+    stops_in_order: AtomicBool,
+}
+
+impl MainThread {
+    /// Takes over the signals, and opens the audit log. Call this first, so that no signal during a long
+    /// start is lost. An error has been reported.
+    pub(super) fn new(
+        config: &ServerConfig,
+        temporary: Option<Arc<Temporary>>,
+    ) -> Result<MainThread, ExitCode> {
+        let cannot_handle =
+            |error| report_failure(unexpected(format!("cannot handle signals: {error}")));
+        let signals = signals::take().map_err(cannot_handle)?;
+        let audit =
+            start_audit(&config.audit, &config.system_properties).map_err(report_failure)?;
+        let (to_main, events) = unbounded();
+        let shared =
+            Arc::new(Shared { to_main, audit, temporary, stops_in_order: AtomicBool::new(false) });
+        let handle = signals.handle();
+        let handler = Arc::clone(&shared);
+        let spawned = thread::spawn("SignalHandler", thread::STACK_BYTES, move || {
+            handler.handle_signals(signals);
+        });
+        let thread = spawned.map_err(cannot_handle)?;
+        Ok(MainThread { shared, events, signals: handle, _signal_handler: thread })
+    }
+
+    /// The audit log, if it is on.
+    pub(super) fn audit(&self) -> Option<&Arc<ZkAuditProvider>> {
+        self.shared.audit.as_ref()
+    }
+
+    /// The listener through which a critical thread that dies ends [`join`](Self::join).
+    pub(super) fn listener(&self) -> Arc<dyn ServerListener> {
+        Arc::new(MainListener(self.shared.to_main.clone()))
+    }
+
+    /// Reports the start, waits for a signal or a failure, and shuts the server down.
+    pub(super) fn join(
+        &self,
+        mut process: ServerProcess,
+        serving: impl Serving,
+        reloader: Reloader,
+    ) -> ExitCode {
+        self.add_start_audit_log();
+        self.shared.stops_in_order.store(true, Ordering::SeqCst);
+        let to_main = self.shared.to_main.clone();
+        let temporary = self.shared.temporary.as_ref();
+        let _input =
+            temporary.and_then(|temporary| attach_to_parent(temporary, &process, &to_main));
+        process.admin.process.set_reload(Box::new(move |outcome| {
+            let _ = to_main.send(Event::Reload(Some(outcome))); // The asker sees the end.
+        }));
+        let code = self.await_stop(&mut process, &serving, reloader);
+        if let Some(audit) = self.audit() {
+            audit.server_stops();
         }
-    };
-    let signals_handle = signals.handle();
-    let signal_audit = audit.clone();
-    let signal_temporary = temporary.clone();
-    let on_signal = stop.clone();
-    let serving = Arc::new(AtomicBool::new(false));
-    let is_orderly = Arc::clone(&serving);
-    let signal_thread = thread::spawn("SignalHandler", thread::STACK_BYTES, move || {
+        process.shutdown(serving);
+        // Failures during the shutdown count too.
+        for event in self.events.try_iter() {
+            if let Event::Failure(failure) = event
+                && code == ExitCode::ExecutionFinished
+            {
+                return failure;
+            }
+        }
+        code
+    }
+
+    /// `ZKAuditProvider.addZKStartStopAuditLog`.
+    fn add_start_audit_log(&self) {
+        match self.audit() {
+            Some(audit) => {
+                log::info!("ZooKeeper audit is enabled.");
+                audit.server_started(true);
+            }
+            None => log::info!("ZooKeeper audit is disabled."),
+        }
+    }
+
+    /// Reloads the configuration and returns unused memory, until there is a reason to stop.
+    fn await_stop(
+        &self,
+        process: &mut ServerProcess,
+        serving: &impl Serving,
+        mut reloader: Reloader,
+    ) -> ExitCode {
+        loop {
+            let interval = process.admin.super_digest.poll_interval();
+            match self.events.recv_timeout(interval.unwrap_or(MEMORY_INTERVAL)) {
+                Ok(Event::Reload(asker)) => {
+                    let outcome = reloader.reload(&mut process.admin, asker.is_none());
+                    if let Some(asker) = asker {
+                        let _ = asker.try_send(outcome); // The asker may have gone.
+                    }
+                }
+                Ok(Event::InputClosed) => {
+                    log::warn!("The temporary server stops: its standard input has closed");
+                    return ExitCode::ExecutionFinished;
+                }
+                Ok(Event::Failure(code)) => return code,
+                Ok(Event::Signal(signal)) => {
+                    log::info!("Stopping on signal {signal}");
+                    process.prepare_stop(serving);
+                    return ExitCode::ExecutionFinished;
+                }
+                Err(RecvTimeoutError::Timeout) => {
+                    return_unused_memory();
+                    if interval.is_some() {
+                        process.admin.super_digest.poll();
+                    }
+                }
+                Err(RecvTimeoutError::Disconnected) => return ExitCode::UnexpectedError,
+            }
+        }
+    }
+
+    /// The end of Java's `main`: reports the `outcome` of `run_from_config`, and returns the exit code.
+    pub(super) fn exit(self, outcome: Result<ExitCode, StartFailure>) -> ExitCode {
+        if outcome.is_err()
+            && let Some(audit) = self.audit()
+        {
+            audit.server_started(false);
+        }
+        let code = outcome.unwrap_or_else(report_failure);
+        let audit = self.audit().cloned();
+        // From here on, no late signal can replace the exit code.
+        drop(self);
+        if let Some(audit) = audit {
+            audit.flush();
+        }
+        if code == ExitCode::ExecutionFinished {
+            log::info!("Exiting normally");
+        }
+        code
+    }
+}
+
+impl Drop for MainThread {
+    /// Ends `SignalHandler`, which is then joined.
+    fn drop(&mut self) {
+        self.signals.close();
+    }
+}
+
+impl Shared {
+    /// The thread `SignalHandler`.
+    fn handle_signals(&self, mut signals: Signals) {
         for signal in signals.forever() {
-            if signals::serve(signal, signal_audit.as_deref()) {
+            if signals::serve(signal, self.audit.as_deref()) {
                 if signal == SIGHUP {
-                    let _ = on_signal.send(Event::Reload(None)); // Main has gone: it is stopping.
+                    let _ = self.to_main.send(Event::Reload(None)); // Main has gone: it is stopping.
                 }
                 continue;
             }
             // While data is being loaded there are no clients, and nothing can be lost. A second
             // signal means that the operator does not want to wait for an orderly shutdown.
-            if !is_orderly.swap(false, Ordering::SeqCst) {
-                log::info!("Ending at once on signal {signal}");
-                logging::flush();
-                if let Some(audit) = &signal_audit {
-                    audit.flush();
-                }
-                if let Some(temporary) = &signal_temporary {
-                    temporary.remove_dir();
-                }
-                std::process::exit(ExitCode::ExecutionFinished.value().into());
+            if !self.stops_in_order.swap(false, Ordering::SeqCst) {
+                self.exit_at_once(signal);
             }
-            let _ = on_signal.send(Event::Signal(signal)); // Main has gone: it is stopping already.
+            let _ = self.to_main.send(Event::Signal(signal)); // Main has gone: it is stopping already.
         }
-    });
-    let listener: Arc<dyn ServerListener> = Arc::new(MainListener(stop.clone()));
-    let started =
-        ServerProcess::start(config, agents, is_lost_tail_fatal, &listener, audit.as_ref(), start);
-    let code = match started {
-        Err((code, error)) => {
-            if let Some(audit) = &audit {
-                audit.server_started(false);
-            }
-            print_failure(&error);
-            code
-        }
-        Ok(mut process) => {
-            match &audit {
-                Some(audit) => {
-                    log::info!("ZooKeeper audit is enabled.");
-                    audit.server_started(true);
-                }
-                None => log::info!("ZooKeeper audit is disabled."),
-            }
-            serving.store(true, Ordering::SeqCst);
-            let _input = temporary.as_ref().and_then(|it| attach_to_parent(it, &process, &stop));
-            process.admin.process.set_reload(Box::new(move |outcome| {
-                let _ = stop.send(Event::Reload(Some(outcome))); // The asker sees the end.
-            }));
-            let code = loop {
-                let interval = process.admin.super_digest.poll_interval();
-                match stopped.recv_timeout(interval.unwrap_or(MEMORY_INTERVAL)) {
-                    Ok(Event::Reload(asker)) => {
-                        let outcome = reloader.reload(&mut process.admin, asker.is_none());
-                        let _ = asker.map(|asker| asker.try_send(outcome)); // It may have gone.
-                    }
-                    Ok(Event::InputClosed) => {
-                        log::warn!("The temporary server stops: its standard input has closed");
-                        break ExitCode::ExecutionFinished;
-                    }
-                    Ok(Event::Failure(code)) => break code,
-                    Ok(Event::Signal(signal)) => {
-                        log::info!("Stopping on signal {signal}");
-                        process.prepare_stop();
-                        break ExitCode::ExecutionFinished;
-                    }
-                    Err(RecvTimeoutError::Timeout) => {
-                        return_unused_memory();
-                        if interval.is_some() {
-                            process.admin.super_digest.poll();
-                        }
-                    }
-                    Err(RecvTimeoutError::Disconnected) => break ExitCode::UnexpectedError,
-                }
-            };
-            if let Some(audit) = &audit {
-                audit.server_stops();
-            }
-            process.shutdown();
-            // Failures during the shutdown count too.
-            let failure = stopped.try_iter().find_map(|stop| match stop {
-                Event::Failure(code) => Some(code),
-                Event::Signal(_) | Event::InputClosed | Event::Reload(_) => None,
-            });
-            failure.filter(|_| code == ExitCode::ExecutionFinished).unwrap_or(code)
-        }
-    };
-    signals_handle.close();
-    drop(signal_thread);
-    if let Some(audit) = &audit {
-        audit.flush();
     }
-    if code == ExitCode::ExecutionFinished {
-        log::info!("Exiting normally");
+
+    fn exit_at_once(&self, signal: i32) -> ! {
+        log::info!("Ending at once on signal {signal}");
+        logging::flush();
+        if let Some(audit) = &self.audit {
+            audit.flush();
+        }
+        if let Some(temporary) = &self.temporary {
+            temporary.remove_dir();
+        }
+        std::process::exit(ExitCode::ExecutionFinished.value().into());
     }
-    code
 }

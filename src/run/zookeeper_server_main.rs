@@ -1,27 +1,76 @@
 //! `ZooKeeperServerMain`: a standalone server.
+//!
+//! Different from Java: clients are accepted after the data is loaded. Until then they wait in the
+//! backlog of the port.
 
-use std::sync::Arc;
-
-use super::reload::Reloader;
-use super::server_process::{ProcessResources, Serving};
-use super::service::serve;
+use super::data_dir::{cleanup_manager, open_data_dir};
+use super::server_process::{
+    Invocation, ServerProcess, Serving, configure_cnxn_factory, initialize_provider_registry,
+    start_metrics_provider,
+};
+use super::service::MainThread;
 use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
-use super::temporary::Temporary;
-use crate::admin::Agent;
-use crate::common::config::ServerConfig;
 use crate::common::os::exit_code::ExitCode;
+use crate::persistence::FileTxnSnapLog;
+use crate::server::cnxn::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 
-/// Runs a server until it is told to stop or fails.
-pub(super) fn run(
-    config: &Arc<ServerConfig>,
-    reloader: Reloader,
-    agents: Vec<Agent>,
-    temporary: Option<Arc<Temporary>>,
-) -> ExitCode {
+/// `ZooKeeperServerMain.runFromConfig`: runs a server until it is told to stop or fails.
+pub(super) fn run_from_config(
+    main: &MainThread,
+    invocation: Invocation,
+) -> Result<ExitCode, StartFailure> {
+    let Invocation { config, reloader, agents, .. } = invocation;
     log::info!("Starting server");
-    serve(config, reloader, agents, temporary, true, start)
+    let metrics_provider = start_metrics_provider(&config)?;
+    let is_lost_tail_fatal = true; // No other server has a copy.
+    let snap_log = open_data_dir(&config, is_lost_tail_fatal)?;
+    let cleanup_manager = cleanup_manager(&config.purge, &snap_log);
+    let auth = initialize_provider_registry(&config, &metrics_provider)?;
+    let (factory, ports) = configure_cnxn_factory(&config, &metrics_provider, main.audit())?;
+    let mut process =
+        ServerProcess::new(config, metrics_provider, auth, factory, agents, main.listener())?;
+    start_admin_server(&mut process)?;
+    let server = startup(&mut process, ports, snap_log)?;
+    if let Err(failure) = process.start_services(cleanup_manager) {
+        process.shutdown(server);
+        return Err(failure);
+    }
+    Ok(main.join(process, server, reloader))
+}
+
+/// `adminServer.start`. The admin server answers while the data is loaded, as in Java.
+fn start_admin_server(process: &mut ServerProcess) -> Result<(), StartFailure> {
+    process.admin.start(&process.config).map_err(admin_failure)
+}
+
+/// `ServerCnxnFactory.startup`: loads the data, starts the server, and accepts clients.
+fn startup(
+    process: &mut ServerProcess,
+    ports: Vec<ClientListener>,
+    snap_log: FileTxnSnapLog,
+) -> Result<StandaloneServer, StartFailure> {
+    let slot = process.factory.slot();
+    for port in &ports {
+        port.announce(slot).map_err(unexpected)?;
+    }
+    let view = &process.admin.process;
+    let started = standalone::start(
+        slot,
+        &view.current_server,
+        snap_log,
+        process.acl_policy.clone(),
+        process.auth_helper.clone(),
+        &process.listener,
+    );
+    let server = started.map_err(|error| match error {
+        StartError::Persistence(error) => persistence_failure(error, &process.config),
+        StartError::Io(error) => unexpected(error),
+    })?;
+    view.data_is_loaded();
+    process.start_accepting(ports)?;
+    Ok(server)
 }
 
 impl Serving for StandaloneServer {
@@ -31,27 +80,4 @@ impl Serving for StandaloneServer {
         factory.stop_accepting();
         StandaloneServer::shutdown(self);
     }
-}
-
-/// Starts the server. Clients are accepted after the data is loaded.
-fn start(process: ProcessResources<'_>) -> Result<StandaloneServer, StartFailure> {
-    let ProcessResources { snap_log, acl_policy, auth_helper, factory, admin, .. } = process;
-    // It answers while the data is loaded, as in Java.
-    admin.start(process.config).map_err(admin_failure)?;
-    for listener in &process.client_listeners {
-        listener.announce(factory.slot()).map_err(unexpected)?;
-    }
-    let slot = factory.slot();
-    let current = &admin.process.current_server;
-    let started =
-        standalone::start(slot, current, snap_log, acl_policy, auth_helper, process.listener);
-    let server = started.map_err(|error| match error {
-        StartError::Persistence(error) => persistence_failure(error, process.config),
-        StartError::Io(error) => unexpected(error),
-    })?;
-    admin.process.data_is_loaded();
-    for listener in process.client_listeners {
-        factory.listen(listener).map_err(unexpected)?;
-    }
-    Ok(server)
 }
