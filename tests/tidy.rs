@@ -69,6 +69,8 @@ const SOCKETS_ALLOWED: [&str; 6] = [
 
 #[path = "tidy/docs.rs"]
 mod docs;
+#[path = "tidy/java_classes.rs"]
+mod java_classes;
 #[path = "tidy/modules.rs"]
 mod modules;
 #[path = "tidy/mutants.rs"]

@@ -27,6 +27,7 @@ mod shell;
 mod shell_causes;
 mod shell_scripting;
 mod snapshots;
+mod start_tour;
 #[path = "../support/mod.rs"]
 mod support;
 mod temporary;
