@@ -1,7 +1,8 @@
 //! A member that may have far fewer threads than it has busy clients.
 
-use rustix::process::{Resource, Rlimit, geteuid, getrlimit, setrlimit};
+use rustix::process::geteuid;
 use zabkeeper::client::ZooKeeper;
+use zabkeeper::common::os::file_limit;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
 use zabkeeper::proto::{OpCode, Zxid};
 
@@ -52,8 +53,7 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
         skip_unless_required("ROOT", "a limit on threads would count those of other tests");
         return;
     }
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
+    file_limit::raise().unwrap();
     let setup = ClusterSetup::new(&[Z, Z, Z])
         .tick(2000)
         .conf("maxClientCnxns=0")
