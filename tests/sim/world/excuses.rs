@@ -118,7 +118,7 @@ pub fn end_if_members_are_undecided(ensemble: &mut Ensemble) {
     let newer = Vec::from_iter(sids.iter().filter(|sid| version(sid) > oldest));
     if is_pending && newer.iter().any(|sid| is_refused(sid)) {
         count("excused: only a removed server knows that its removal is committed");
-    } else if newer.iter().any(|sid| was_java(sid)) {
+    } else if !newer.is_empty() && newer.iter().all(|sid| was_java(sid)) {
         count("excused: only Java-like servers have activated the members");
     } else {
         return;
