@@ -337,7 +337,10 @@ impl Broadcast {
         let every = i64::from(self.peer.settings().leader.ack_logging_frequency);
         for entry in sampled(zxids, every).filter_map(|zxid| proposals.outstanding(*zxid)) {
             let latency_ms = time::wall_ms().saturating_sub(entry.header.time);
-            self.peer.metrics().ack_latency.add(&from.sid.to_string(), latency_ms);
+            // As in Java, a clock that was set back gives no sample.
+            if latency_ms >= 0 {
+                self.peer.metrics().ack_latency.add(&from.sid.to_string(), latency_ms);
+            }
         }
         let future = zxids.iter().filter(|zxid| **zxid > proposals.last_proposed()).count();
         proposals.process_acks(from.sid, counted, oracle, &mut actions);
@@ -446,7 +449,7 @@ impl Broadcast {
         let (metrics, wall_ms) = (self.peer.metrics(), time::wall_ms());
         metrics.commit_count.add(committed.len() as i64);
         let latencies_ms = committed.iter().map(|entry| wall_ms.saturating_sub(entry.header.time));
-        metrics.quorum_ack_latency.add_all(latencies_ms);
+        metrics.quorum_ack_latency.add_all(latencies_ms.filter(|latency_ms| *latency_ms >= 0));
         let commits = OutPacket::commits(committed);
         for link in state.forwarding.iter() {
             link.queue(commits.clone());

@@ -30,7 +30,14 @@ impl Preparation<'_, '_, '_> {
         if self.context.state.last_reconfig > ensemble.config_version() {
             return Err(Code::ReconfigInProgress);
         }
-        let text = ensemble.reconfigured(request, self.header.zxid).map_err(|refusal| {
+        let reconfigured = ensemble.reconfigured(request, self.header.zxid);
+        let code = reconfigured.as_ref().err().map(|refusal| refusal.code);
+        if !matches!(code, Some(Code::ReconfigInProgress | Code::BadVersion)) {
+            let kind =
+                if request.new_members.is_some() { "Non-incremental" } else { "Incremental" };
+            self.note_reconfig(Level::Info, || format!("{kind} reconfig"));
+        }
+        let text = reconfigured.map_err(|refusal| {
             self.note_reconfig(Level::Warn, || Shown(&refusal.reason).to_string());
             refusal.code
         })?;

@@ -70,6 +70,7 @@ fn a_reconfiguration_counts_neither_as_a_commit_nor_for_the_latency_of_quorums()
         let conf = "reconfigEnabled=true\nstandaloneEnabled=false\nskipACL=yes";
         let cluster = Cluster::start(&ClusterSetup::new(&[*target]).conf(conf));
         cluster.node(1).session().reconfigure(&new_members(&lines(&cluster, &[1]))).unwrap();
+        cluster.node(1).await_log("Non-incremental reconfig");
         for name in ["commit_count", "cnt_quorum_ack_latency"] {
             assert_eq!(metric(&cluster, 1, name), 1, "{target:?}: {name}");
         }
