@@ -89,6 +89,8 @@ pub(super) fn packet(input: &mut Input<'_>) -> Result<Content, JuteError> {
     }
     match data {
         None => fields.push(("data", Value::Null)),
+        // A learner's PING is then an empty list of sessions.
+        Some([]) if kind != "PING" => fields.push(("data", Value::Text("empty".to_owned()))),
         Some(data) => {
             let data = &mut Input::unbounded(data);
             read_present(data, layout, &mut fields);
