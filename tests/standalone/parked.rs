@@ -90,6 +90,8 @@ fn a_client_that_pauses_for_less_than_the_idle_time_is_active() {
     let server = start_for_many(&["idleConnectionParkMs=20s"]);
     let mut client = connect(&server, 600_000);
     await_parked(&server);
+    client.ping().unwrap();
+    assert_eq!(threads(&server), 0, "a ping is no activity");
     client.get("/", false).unwrap();
     assert_eq!(threads(&server), 1);
 }

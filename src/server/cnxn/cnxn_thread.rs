@@ -323,24 +323,22 @@ fn serve_requests(
             } else if (is_unneeded || is_wanted_back) && !has_more {
                 cnxn.wait_until_established();
                 if cnxn.is_ready() {
-                    return Ok(Some(Parking { silence: Duration::ZERO }));
+                    return Ok(Some(Parking { silence: idle_timeout.silence() }));
                 }
             }
             if !frames.is_empty() {
                 slow_clients::await_rest(cnxn, permits, &mut incomplete_since)?;
             }
-            if !fill(cnxn, frames)?
-                && let Some(silence) = idle_timeout.timeout()
-                && frames.is_empty()
-                && cnxn.free_buffers_if_idle()
-            {
-                return Ok(Some(Parking { silence }));
+            let has_received = fill(cnxn, frames)?;
+            idle_timeout.record_read(has_received);
+            if idle_timeout.is_over() && frames.is_empty() && cnxn.free_buffers_if_idle() {
+                return Ok(Some(Parking { silence: idle_timeout.silence() }));
             }
-            if permit.is_none() {
+            if has_received && permit.is_none() {
                 *permit = permits.try_acquire();
                 has_unrecorded_bytes = true;
             }
-            if idle_timeout.set_active() {
+            if (has_received || idle_timeout.is_over()) && idle_timeout.set_active() {
                 cnxn.wire().set_read_timeout(idle_timeout.timeout()).map_err(Disconnect::Io)?;
             }
             continue;

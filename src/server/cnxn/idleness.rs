@@ -20,6 +20,9 @@ const BRIEF: u32 = 20;
 /// An active connection gives a borrowed thread back after it has sent quick requests this many times in
 /// a row. So a client that also sends others seldom moves back and forth.
 const QUICK_IN_A_ROW: u32 = 16;
+/// The longest single read. After the system has refused a thread, others wait until the threads of
+/// silent clients notice that.
+const READ_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// How long clients may be silent.
 #[derive(Debug, Clone, Copy)]
@@ -94,21 +97,49 @@ pub(super) struct IdleTimeout {
     limits: IdleLimits,
     is_active: bool,
     can_park: bool,
+    /// The time of the reads that have timed out in a row.
+    silence: Duration,
 }
 
 impl IdleTimeout {
     /// For a client that has just got a thread.
     pub(super) fn new(limits: IdleLimits) -> IdleTimeout {
-        IdleTimeout { limits, is_active: false, can_park: true }
+        IdleTimeout { limits, is_active: false, can_park: true, silence: Duration::ZERO }
     }
 
     /// For a connection that cannot be parked.
     pub(super) fn endless() -> IdleTimeout {
-        IdleTimeout { limits: IdleLimits { park: None }, is_active: true, can_park: false }
+        IdleTimeout {
+            limits: IdleLimits { park: None },
+            is_active: true,
+            can_park: false,
+            silence: Duration::ZERO,
+        }
     }
 
     /// The timeout of the next read; `None` is for ever.
     pub(super) fn timeout(&self) -> Option<Duration> {
+        self.limit().map(|limit| limit.min(READ_TIME_MAX))
+    }
+
+    /// Called after each read.
+    pub(super) fn record_read(&mut self, has_received: bool) {
+        self.silence = match self.timeout() {
+            Some(timeout) if !has_received => self.silence + timeout,
+            _ => Duration::ZERO,
+        };
+    }
+
+    pub(super) fn silence(&self) -> Duration {
+        self.silence
+    }
+
+    /// Whether the thread has waited long enough.
+    pub(super) fn is_over(&self) -> bool {
+        self.limit().is_some_and(|limit| self.silence >= limit)
+    }
+
+    fn limit(&self) -> Option<Duration> {
         if self.is_active { self.limits.park } else { self.limits.brief() }
     }
 
@@ -150,7 +181,12 @@ mod tests {
         let mut idle_timeout = IdleTimeout::new(IdleLimits::new(1000));
         assert_eq!(idle_timeout.timeout(), ms(50));
         assert!(idle_timeout.set_active() && !idle_timeout.set_active());
-        assert_eq!(idle_timeout.timeout(), ms(1000));
+        assert_eq!(idle_timeout.timeout(), ms(250));
+        for has_received in [false, false, true, false, false, false, false] {
+            assert!(!idle_timeout.is_over());
+            idle_timeout.record_read(has_received);
+        }
+        assert!(idle_timeout.is_over());
         assert_eq!(IdleTimeout::new(IdleLimits::new(1)).timeout(), ms(1));
         assert_eq!(IdleTimeout::new(IdleLimits::new(0)).timeout(), None);
         assert_eq!(IdleTimeout::new(IdleLimits::new(-1)).timeout(), None);

@@ -19,8 +19,10 @@ use super::frame::{SMALL_BYTES, split_frame};
 use super::held_back::HeldBack;
 use super::idleness::IdleLimits;
 use super::parked_cnxns::{ParkedCnxn, ParkedCnxns};
+use super::quick_request::classify;
 use super::thread_permits::ThreadPermit;
 use crate::common::time;
+use crate::proto::OpCode;
 
 /// The pause after the system has refused a thread.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
@@ -39,6 +41,15 @@ enum ParkedStep<'a> {
     /// A thread handles these bytes, and all later ones.
     Serve(&'a [u8]),
     End(Disconnect),
+}
+
+impl ParkedStep<'_> {
+    /// Idle sessions ping, and must not take the threads of the busy ones.
+    fn is_lone_ping(&self) -> bool {
+        let ParkedStep::Answer(frames) = self else { return false };
+        classify(frames, false)
+            .is_some_and(|first| first.op == OpCode::Ping.as_i32() && first.tail.is_empty())
+    }
 }
 
 /// Quick requests that have arrived at the same time.
@@ -90,9 +101,10 @@ pub(super) fn run(pool: &Arc<CnxnPool>, number: usize, limits: IdleLimits) {
         }
         let now_ms = time::elapsed_ms();
         for cnxn in ready.drain(..) {
-            let is_active = cnxn.is_active(now_ms, limits);
+            let step = listen(&cnxn, &mut received);
+            let is_active = cnxn.is_active(now_ms, limits) && !step.is_lone_ping();
             let permit = if is_active { pool.permits().try_acquire() } else { None };
-            match listen(&cnxn, &mut received) {
+            match step {
                 ParkedStep::Stay => put_back(parked, cnxn, &mut left.jobs),
                 ParkedStep::Answer(frames) if permit.is_none() => round.add(cnxn, frames),
                 ParkedStep::Answer(bytes) | ParkedStep::Serve(bytes) => {

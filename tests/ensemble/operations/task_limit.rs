@@ -1,12 +1,14 @@
 //! A member that may have far fewer threads than it has busy clients.
 
+use std::process::Command;
+
 use rustix::process::geteuid;
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::os::file_limit;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
 use zabkeeper::proto::{OpCode, Zxid};
 
-use crate::harness::cluster::{Cluster, ClusterSetup, Node};
+use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::start_with_leader_3;
 use crate::support::TIMEOUT;
 use crate::support::server::Target::Zabkeeper as Z;
@@ -17,17 +19,23 @@ const SESSION_MS: i32 = 600_000;
 
 /// The kernel counts the tasks of a user, and exempts root. So the member runs as a user that has no
 /// other process, and may still use root's files.
-fn limit_to_128_tasks(node: &mut Node) {
-    let user = format!("--reuid={}", 40_000 + std::process::id() % 20_000);
-    node.wrapper = vec![
+fn as_own_user(test_number: u32) -> Vec<&'static str> {
+    let user = format!("--reuid={}", 40_000 + 2 * (std::process::id() % 10_000) + test_number);
+    vec![
         "setpriv",
         user.leak(),
         "--securebits=+no_setuid_fixup",
         "--inh-caps=+dac_override",
         "--ambient-caps=+dac_override",
-        "prlimit",
-        "--nproc=128",
-    ];
+    ]
+}
+
+fn can_change_user() -> bool {
+    let is_root = geteuid().is_root();
+    if !is_root {
+        skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+    }
+    is_root
 }
 
 /// All clients have requests in flight at once. Each `sync` needs a thread.
@@ -49,8 +57,7 @@ fn write_and_read(clients: &mut [ZooKeeper]) {
 
 #[test]
 fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
-    if !geteuid().is_root() {
-        skip_unless_required("ROOT", "a limit on threads would count those of other tests");
+    if !can_change_user() {
         return;
     }
     file_limit::raise().unwrap();
@@ -59,7 +66,7 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
         .conf("maxClientCnxns=0")
         .conf(&format!("maxSessionTimeout={SESSION_MS}"));
     let mut cluster = Cluster::prepare(&setup);
-    limit_to_128_tasks(cluster.node_mut(2));
+    cluster.node_mut(2).wrapper = [as_own_user(0), vec!["prlimit", "--nproc=128"]].concat();
     start_with_leader_3(&mut cluster);
     cluster.node(2).await_log("Only 16 of 256 dedicatedConnectionThreads are used");
     let connect =
@@ -87,4 +94,27 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
     write_and_read(&mut clients);
     let (_, stat) = clients[0].get("/", false).unwrap();
     assert_eq!(stat.version, 3 * CLIENTS);
+}
+
+/// As when other processes use up a shared limit.
+#[test]
+fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
+    if !can_change_user() {
+        return;
+    }
+    let setup = ClusterSetup::new(&[Z])
+        .conf("idleConnectionParkMs=10m")
+        .conf(&format!("maxSessionTimeout={SESSION_MS}"));
+    let mut cluster = Cluster::prepare(&setup);
+    let as_user = as_own_user(1);
+    cluster.node_mut(1).wrapper = as_user.clone();
+    cluster.start_all();
+    let node = cluster.node(1);
+    let mut clients: Vec<ZooKeeper> = (0..30).map(|_| node.client(SESSION_MS)).collect();
+    write_and_read(&mut clients);
+    let mut lower = Command::new(as_user[0]);
+    lower.args(&as_user[1..]).args(["prlimit", "--nproc=1", "--pid"]);
+    assert!(lower.arg(node.pid().unwrap().to_string()).status().unwrap().success());
+    clients.extend((0..3).map(|_| node.client(SESSION_MS)));
+    write_and_read(&mut clients);
 }
