@@ -16,7 +16,10 @@ fn a_leader_without_an_epoch_leaves_when_its_voter_follows_another() {
     cluster.spawn(1);
     cluster.node(1).await_log("LEADING - LEADER ELECTION TOOK");
     voter.says(None);
-    voter.tell(FOLLOWING, [3, 0, 1, 1], &config);
     let is_next_round = |(state, vote): &(i32, [i64; 4])| *state == LOOKING && vote[2] > 1;
-    cluster.await_that("it looks again", || voter.heard().iter().any(is_next_round).then_some(()));
+    cluster.await_that("it looks again", || {
+        // One notification can be lost: the leader's log line comes before it listens to voters.
+        voter.tell(FOLLOWING, [3, 0, 1, 1], &config);
+        voter.heard().iter().any(is_next_round).then_some(())
+    });
 }
