@@ -16,7 +16,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 use crate::common::hashing::FastState;
-use crate::proto::{Acl, SessionId, StatPersisted, Zxid};
+use crate::proto::{Acl, StatPersisted, Zxid};
 use crate::tree::{DataTree, NodeRef, node_size_bytes};
 
 /// A node after the outstanding changes. Clones share the ACL.
@@ -178,6 +178,15 @@ impl OutstandingChanges {
         if self.queue.is_empty() { tree.tree_digest() } else { self.tree_digest }
     }
 
+    /// Makes room for so many more changes at once.
+    #[expect(clippy::expect_used, reason = "a number leaves the table with its record")]
+    pub(super) fn reserve(&mut self, changes: usize) {
+        self.queue.reserve(changes);
+        self.by_path.reserve(changes, |number| {
+            record(&self.queue, self.first, *number).expect("the queue has the record").hash
+        });
+    }
+
     /// Queues a change: transaction `zxid` turns `path` into `node`, or deletes it. `old_digest` is
     /// the node's digest before, 0 for a new node.
     pub fn add(
@@ -284,13 +293,12 @@ impl OutstandingChanges {
         (self.first - first) as usize
     }
 
-    /// The paths with an outstanding change, and whether `session` will own the node.
-    pub fn ownership(&self, session: SessionId) -> impl Iterator<Item = (&str, bool)> {
+    /// The paths with an outstanding change, and their nodes; `None` for one that will be deleted.
+    pub fn latest(&self) -> impl Iterator<Item = (&str, Option<&PendingNode>)> {
         (self.first..).zip(&self.queue).filter_map(move |(number, record)| {
             // Only the last change of a path counts.
             self.by_path.find(record.hash, |last| *last == number)?;
-            let owner = record.node.as_ref().map(|node| node.stat.ephemeral_owner);
-            Some((&*record.path, owner == Some(session.0)))
+            Some((&*record.path, record.node.as_ref()))
         })
     }
 }
@@ -397,7 +405,7 @@ mod tests {
                     prop_assert_eq!(version(&changes, path), expected);
                 }
                 let named = (0..PATHS.len()).filter(|path| last(*path).is_some()).count();
-                prop_assert_eq!(changes.ownership(SessionId(0)).count(), named);
+                prop_assert_eq!(changes.latest().count(), named);
                 prop_assert_eq!((changes.len(), changes.by_path.len()), (model.len(), named));
             }
         }

@@ -60,7 +60,7 @@ impl Preparation<'_, '_, '_> {
         let before = Counters::from(&parent.stat);
         parent.lose_child(self.header.zxid);
         self.change_node(path.parent(), parent, before);
-        self.remove_node(path, node);
+        self.remove_node(path, node.digest);
     }
 }
 

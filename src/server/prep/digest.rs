@@ -42,10 +42,10 @@ impl Preparation<'_, '_, '_> {
         context.changes.add(context.tree, self.header.zxid, path, Some(node), old_digest);
     }
 
-    /// Queues the deletion of the node at `path`, which is `node` until then.
-    pub(super) fn remove_node(&mut self, path: impl Into<SharedPath>, node: &PendingNode) {
+    /// Queues the deletion of the node at `path`, which has `digest` until then.
+    pub(super) fn remove_node(&mut self, path: impl Into<SharedPath>, digest: u32) {
         let context = &mut *self.context;
-        context.changes.add(context.tree, self.header.zxid, path, None, node.digest);
+        context.changes.add(context.tree, self.header.zxid, path, None, digest);
     }
 
     /// The digest to write after the transaction: that of the tree with all outstanding changes.

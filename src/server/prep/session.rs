@@ -33,20 +33,19 @@ impl Preparation<'_, '_, '_> {
     /// changes. Does not check the session, because its expiry comes here too. Closing a session is
     /// never refused, so nothing has to be undone, however many nodes it has.
     pub(super) fn close_session(&mut self) -> Txn {
-        let paths = self.ephemerals();
+        let ephemerals = self.ephemerals();
+        self.context.changes.reserve(ephemerals.len() + 1);
         let mut siblings = None;
-        for path in &paths {
-            let (Ok(parent_path), Ok(node)) = (parent_path(path), self.record_for_path(path))
-            else {
-                continue;
-            };
+        for (path, digest) in &ephemerals {
+            let Ok(parent_path) = parent_path(path) else { continue };
             siblings = self.parent_without_child(siblings, parent_path);
-            self.remove_node(path.as_str(), &node);
+            self.remove_node(path.as_str(), *digest);
         }
         if let Some(Siblings { path, parent, before }) = siblings {
             self.change_node(path, parent, before);
         }
         self.context.sessions.set_session_closing(self.header.client_id);
+        let paths = ephemerals.into_iter().map(|(path, _)| path).collect();
         self.close_session_txn(paths)
     }
 
@@ -72,17 +71,21 @@ impl Preparation<'_, '_, '_> {
         Some(siblings)
     }
 
-    /// The nodes that the session will own when its closeSession is applied, sorted.
-    fn ephemerals(&self) -> Vec<String> {
+    /// The paths and digests of the nodes that the session will own when its closeSession is
+    /// applied, sorted.
+    fn ephemerals(&self) -> Vec<(String, u32)> {
         let session = self.header.client_id;
-        let changed: BTreeMap<&str, bool> = self.context.changes.ownership(session).collect();
-        let applied = self.context.tree.ephemerals(session);
-        let applied = applied.into_iter().filter(|path| !changed.contains_key(path.as_str()));
-        let mut paths: Vec<String> = applied.collect();
-        let owned = changed.iter().filter(|(_, is_owned)| **is_owned);
-        paths.extend(owned.map(|(path, _)| (*path).to_owned()));
-        paths.sort_unstable();
-        paths
+        let changed: BTreeMap<&str, _> = self.context.changes.latest().collect();
+        let mut ephemerals = self.context.tree.ephemeral_digests(session);
+        ephemerals.retain(|(path, _)| !changed.contains_key(path.as_str()));
+        for (path, node) in changed {
+            if let Some(node) = node.filter(|node| node.stat.ephemeral_owner == session.0) {
+                ephemerals.push((path.to_owned(), node.digest));
+            }
+        }
+        // The stable sort profits from sorted runs, such as those of sequential nodes.
+        ephemerals.sort();
+        ephemerals
     }
 
     /// Omits the list if it is switched off, or if a server could not read it back

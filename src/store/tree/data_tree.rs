@@ -206,6 +206,14 @@ impl DataTree {
         self.ephemerals.of(session).map(|id| self.nodes.path(id))
     }
 
+    /// The paths and digests of a session's ephemerals, unordered.
+    pub fn ephemeral_digests(&self, session: SessionId) -> Vec<(String, u32)> {
+        let mut ids: Vec<NodeId> = self.ephemerals.of(session).collect();
+        // In the order of their slots, the nodes are read with few cache misses.
+        ids.sort_unstable();
+        ids.into_iter().map(|id| (self.nodes.path(id), self.at(id).digest())).collect()
+    }
+
     /// Sessions that have, or had, ephemerals (`getSessions`), unordered.
     pub fn sessions_with_ephemerals(&self) -> Vec<SessionId> {
         self.ephemerals.sessions().collect()

@@ -12,7 +12,7 @@ use super::data_node::NodeId;
 use super::path_index::PathHash;
 
 /// The most nodes to load at once. More would push the first ones out of the nearest cache.
-const AHEAD_MAX: usize = 64;
+pub(super) const AHEAD_MAX: usize = 64;
 /// Longer paths are left out. Clients may send very long ones, and the caller holds locks.
 const PATH_BYTES_MAX: usize = 256;
 

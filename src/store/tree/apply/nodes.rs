@@ -13,6 +13,7 @@ use crate::tree::Counters;
 use crate::tree::contents::Data;
 use crate::tree::data_node::{NewNode, NodeId};
 use crate::tree::data_tree::DataTree;
+use crate::tree::prefetch::AHEAD_MAX;
 use crate::tree::size::node_size;
 use crate::tree::watch::{Table, WatchSink};
 
@@ -262,11 +263,16 @@ impl DataTree {
         sink: &mut dyn WatchSink,
     ) {
         let own = self.ephemerals.take(session).unwrap_or_default();
-        for path in paths {
-            if self.delete_node(path, zxid, sink).is_err() {
-                self.notes.add(Level::Debug, || {
-                    format!("No node {path} while removing ephemerals of dead session {session}")
-                });
+        for batch in paths.chunks(AHEAD_MAX) {
+            self.prefetch(batch.iter().map(String::as_str));
+            for path in batch {
+                if self.delete_node(path, zxid, sink).is_err() {
+                    self.notes.add(Level::Debug, || {
+                        format!(
+                            "No node {path} while removing ephemerals of dead session {session}"
+                        )
+                    });
+                }
             }
         }
         for id in own {
