@@ -40,8 +40,8 @@ pub struct ChainBytes {
 /// The bytes of requests that may be in the chain, unless `jute.maxbuffer` is large. A disk writes
 /// this much within a fraction of a second.
 const CHAIN_BYTES_MAX: i64 = 32 << 20;
-/// The bytes of requests that one connection may have in the chain.
-const CNXN_BYTES_MAX: i64 = 8 << 20;
+/// The bytes of requests that one connection may have in the chain. Other clients' writes wait for them.
+const CNXN_BYTES_MAX: i64 = 4 << 20;
 /// A connection may always have this much in the chain. So clients that write little do not wait
 /// for those that write much.
 const SHARE_BYTES: i64 = 64 << 10;
