@@ -13,5 +13,5 @@ pub fn ephemerals(db: &ZkDatabase) -> Vec<(SessionId, Vec<String>)> {
 fn paths_of(db: &ZkDatabase, session: SessionId) -> Vec<String> {
     let mut listing = db.tree().begin_listing_ephemerals(session);
     while db.tree().list_more_ephemerals(&mut listing) {}
-    listing.paths
+    listing.finish()
 }

@@ -10,8 +10,17 @@ const NODES_AT_ONCE: usize = 1000;
 pub struct EphemeralListing {
     session: SessionId,
     left: std::vec::IntoIter<NodeId>,
-    /// The paths so far, unordered.
-    pub paths: Vec<String>,
+    paths: Vec<String>,
+}
+
+impl EphemeralListing {
+    /// The paths, sorted. Call it without the tree's guard.
+    pub fn finish(mut self) -> Vec<String> {
+        // A listed node may have been created again, in a slot that came later.
+        self.paths.sort_unstable();
+        self.paths.dedup();
+        self.paths
+    }
 }
 
 impl DataTree {

@@ -475,6 +475,26 @@ fn a_listing_of_ephemerals_leaves_out_nodes_that_were_replaced_meanwhile() {
     apply(&mut tree, 3, &create("/persistent"));
     apply(&mut tree, 4, &delete("/0001"));
     while tree.list_more_ephemerals(&mut listing) {}
-    listing.paths.sort();
-    assert_eq!(listing.paths, paths[2..]);
+    assert_eq!(listing.finish(), paths[2..]);
+}
+
+#[test]
+fn a_listing_of_ephemerals_has_no_path_twice() {
+    let mut tree = tree();
+    let paths: Vec<String> = (0..2500).map(|number| format!("/{number:04}")).collect();
+    for path in &paths {
+        apply(&mut tree, 1, &ephemeral(path));
+    }
+    let mut listing = tree.begin_listing_ephemerals(SessionId(7));
+    assert!(tree.list_more_ephemerals(&mut listing));
+    for change in [delete, ephemeral] {
+        for path in &paths {
+            apply(&mut tree, 2, &change(path));
+        }
+    }
+    while tree.list_more_ephemerals(&mut listing) {}
+    let listed = listing.finish();
+    let distinct: std::collections::HashSet<&String> = listed.iter().collect();
+    assert_eq!(listed.len(), distinct.len());
+    assert!(listed.len() > 1000);
 }
