@@ -5,6 +5,7 @@ use std::fmt::{Display, Write as _};
 
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::text::java_number::java_double;
+use crate::common::text::json::find_escaped;
 use crate::status::verdict::Percentiles;
 
 /// A JSON value under construction. It begins with one object; [`Json::finish`] ends that.
@@ -72,9 +73,8 @@ impl Json {
     pub(super) fn text(&mut self, text: &str) {
         self.out.push('"');
         let mut rest = if self.is_wanted() { text } else { "" };
-        let is_escaped = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
         // Paths can have a megabyte, so copy them in long pieces.
-        while let Some(at) = rest.bytes().position(is_escaped) {
+        while let Some(at) = find_escaped(rest) {
             let (plain, tail) = rest.split_at(at);
             self.out.push_str(plain);
             let (escaped, tail) = tail.split_at(1);

@@ -1,6 +1,7 @@
 //! Text files that people write, and values in Java's syntax.
 
 pub mod java_number;
+pub mod json;
 pub mod krb5_conf;
 pub mod order;
 pub mod properties;
