@@ -211,10 +211,18 @@ impl Connector {
     /// A logged-in session with the first server that opens one. It has no chroot: see
     /// [`Servers::path`].
     pub(crate) fn session(&self, servers: &Servers) -> Result<ZooKeeper, ToolError> {
+        self.session_with_index(servers).map(|(zk, _)| zk)
+    }
+
+    /// The same, with the index of its server in `servers.hosts`.
+    pub(crate) fn session_with_index(
+        &self,
+        servers: &Servers,
+    ) -> Result<(ZooKeeper, usize), ToolError> {
         let mut errors = Vec::new();
-        for server in &servers.hosts {
+        for (index, server) in servers.hosts.iter().enumerate() {
             match self.session_at(server) {
-                Ok(zk) => return Ok(zk),
+                Ok(zk) => return Ok((zk, index)),
                 Err(error) => {
                     let cause = connect_failure::cause(&error, self.security.has_tls());
                     errors.push(format!("{server}: {cause}"));

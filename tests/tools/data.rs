@@ -80,6 +80,11 @@ fn check_values(server: &TestServer) {
         assert!(zk.get("/a/b/v", false).unwrap().0.as_deref() == Some(value), "{put}");
     }
     assert_eq!(run(server, "zabkeeper get /a").done(), "", "a null value");
+    for (bytes, is_warned) in [(1_048_487, false), (1_048_488, true)] {
+        let put = run(server, &format!("head -c {bytes} /dev/zero | zabkeeper put /a/b"));
+        assert_eq!(put.code, Some(0), "{put:?}");
+        assert_eq!(put.err.contains("must raise jute.maxbuffer"), is_warned, "{put:?}");
+    }
 }
 
 fn check_refusals(server: &TestServer) {
@@ -147,6 +152,23 @@ fn a_watch_moves_to_the_next_server() {
     watch.expect("Disconnected", "/");
     watch.expect("Reconnected", "/");
     run(&second, "echo | zabkeeper put /").done();
+    watch.expect("NodeDataChanged", "/");
+}
+
+#[test]
+fn a_watch_tries_the_server_that_it_has_lost_last() {
+    let mut servers = [(); 3].map(|()| TestServer::start(Target::Zabkeeper, &Setup::default()));
+    let hosts = servers.each_ref().map(TestServer::connect_string).join(",");
+    let [dead, lost, other] = &mut servers;
+    dead.kill();
+    let mut watch = Watch::start(other, &format!("/ --servers {hosts}"));
+    watch.expect("Watching", "/");
+    let pid = Pid::from_raw(lost.pid().unwrap().cast_signed()).unwrap();
+    kill_process(pid, Signal::STOP).unwrap();
+    watch.expect("Disconnected", "/");
+    kill_process(pid, Signal::CONT).unwrap();
+    watch.expect("Reconnected", "/");
+    run(other, "echo | zabkeeper put /").done();
     watch.expect("NodeDataChanged", "/");
 }
 

@@ -20,6 +20,8 @@ use crate::transfer::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
 
 /// Bounds the memory for an endless input. Servers take 1 MiB by default.
 const VALUE_MIB_MAX: u64 = 256;
+/// The default `jute.maxbuffer`, less the header and the stat of a reply to getData.
+const READABLE_BYTES_MAX: usize = 0xf_ffff - 88;
 const ANY_VERSION: i32 = -1;
 
 const HELP: &str = "\
@@ -63,6 +65,9 @@ pub(crate) fn run(args: &PutArgs, out: &mut Output) -> Result<ExitCode, ToolErro
     } else {
         let version = set(&mut pipeline, &path, value, args.if_version.unwrap_or(ANY_VERSION))?;
         out.note(&format!("Set {place}: {bytes} bytes, version {version}"));
+    }
+    if bytes > READABLE_BYTES_MAX {
+        out.note("To read a value of this length, Java's clients must raise jute.maxbuffer");
     }
     Ok(ExitCode::ExecutionFinished)
 }
