@@ -13,6 +13,7 @@ use clap_complete::Shell;
 use zabkeeper::common::os::{console, exit_code};
 use zabkeeper::inspect::{config_check, doctor, membership_tool};
 use zabkeeper::run::quorum_peer_main;
+use zabkeeper::server::command::four_letter_commands;
 use zabkeeper::server::version;
 use zabkeeper::{bench, cluster, compare, rehearse, soak, tools};
 use zabkeeper_allocator as _;
@@ -180,12 +181,12 @@ fn next_step(word: &str) -> Option<String> {
         Some("To open the shell: zabkeeper cli -server HOST:PORT".to_owned())
     } else if ["start", "start-foreground", "stop", "restart"].contains(&word) {
         Some(format!("Use zkServer.sh {word}, or in the foreground: zabkeeper server zoo.cfg"))
-    } else if ["ruok", "srvr", "mntr", "cons", "conf", "dump"].contains(&word) {
+    } else if four_letter_commands::is_word(word) {
         Some(format!("To send it to a server: zabkeeper four-letter-word HOST PORT {word}"))
     } else if word.parse::<u16>().is_ok() {
         Some(format!("To run a server: zabkeeper server {word} DATADIR"))
     } else if !is_option && (is_config || Path::new(word).is_file()) {
-        Some(format!("To run a server: zabkeeper server {word}"))
+        Some(format!("If it is a server's configuration: zabkeeper server {word}"))
     } else {
         None
     }

@@ -234,6 +234,7 @@ fn a_wrong_command_gets_a_suggestion() {
         ("-server zk1", "zabkeeper cli -server"),
         ("start", "zkServer.sh start"),
         ("ruok", "zabkeeper four-letter-word"),
+        ("envi", "zabkeeper four-letter-word"),
         ("", "Commands:"),
     ] {
         let Outcome { code, out, err } = run(here, line);

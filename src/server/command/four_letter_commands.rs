@@ -68,6 +68,11 @@ fn is_enabled(settings: &ConnectionSettings, word: Word) -> bool {
         || whitelist.split(',').map(str::trim).any(|name| name == "*" || name == word.name())
 }
 
+/// Whether `name` is a four-letter word.
+pub fn is_word(name: &str) -> bool {
+    name.as_bytes().try_into().ok().and_then(Word::from_bytes).is_some()
+}
+
 /// Whether a server with these settings answers the word `name`.
 pub fn is_allowed(settings: &ConnectionSettings, name: &str) -> bool {
     let word = name.as_bytes().try_into().ok().and_then(Word::from_bytes);
