@@ -24,15 +24,16 @@ every 50 s. A latency counts from when the request was due.
   three          Three servers. After a third of the time, a follower restarts with an empty disk. After
                  two thirds, and once that follower is back, the leader is killed and started again.
 
-In the other rows, two sessions each send a request every 5 ms to one server, while another client acts.
+In the other rows, 40 sessions send 400 requests a second to one server, while another client acts.
   quiet          It does nothing.
   large-writes   It pipelines 100 writes of 1 MB.
   dump           It sends dump, while a session has 50,000 ephemeral znodes.
   close          It closes that session.
   watches        It lists 500,000 watches with wchc and wchp.
 
-Each JVM has a heap of 4 GiB, unless JAVA_OPTS gives another, and is warmed up first. Java and the binary
-are found as by bench-vs-java.sh. It needs jq.
+Each JVM is warmed up with reads and writes, but each action runs only once. A JVM takes its heap of
+4 GiB at the start, unless JAVA_OPTS has -Xmx. Java and the binary are found as by bench-vs-java.sh.
+It needs jq.
 
 Example: scripts/bench-pauses.sh --dir /var/tmp --rows one,three --svg pauses.svg
 EOF
@@ -43,7 +44,7 @@ actions=(quiet large-writes dump close watches)
 rows_all=(one three "${actions[@]}")
 rows=${rows_all[*]} pairs=1 parent=${TMPDIR:-/tmp} only='' json='' svg=''
 duration=180 action_seconds=8 rate=3000 nodes=1500000 ephemerals=50000 watches=500000
-export JAVA_OPTS=${JAVA_OPTS:--Xmx4g}
+heap_options='-Xms4g -Xmx4g -XX:+AlwaysPreTouch'
 
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
@@ -52,7 +53,7 @@ export JAVA_OPTS=${JAVA_OPTS:--Xmx4g}
 # shellcheck source=scripts/lib/bench-method.sh
 . "$root/scripts/lib/bench-method.sh"
 
-make_quick() { duration=21 rate=200 nodes=5000 ephemerals=100 watches=1000 warmup_limit=2; }
+make_quick() { duration=21 rate=200 nodes=5000 ephemerals=100 watches=1000 warmup_limit=2 heap_options=-Xmx512m; }
 own_option() {
     own_arg_count=2
     case $1 in
@@ -65,6 +66,8 @@ for option in "$@"; do
     [[ ! $option =~ ^--(pairs|markdown)$ ]] || other_option "$option"
 done
 parse_options "$@"
+[[ ${JAVA_OPTS:-} == *-Xmx* ]] || export JAVA_OPTS="$heap_options${JAVA_OPTS:+ $JAVA_OPTS}"
+read -ra single_java_options <<<"$JAVA_OPTS"
 [[ $only != limit ]] || die "--only: java or ours"
 [[ $duration =~ ^[1-9][0-9]*$ ]] || die "--duration: not a whole number: $duration"
 [[ $nodes =~ ^[1-9][0-9]*$ ]] || die "--nodes: not a number: $nodes"
@@ -93,6 +96,7 @@ fill_and_warm_up() {
     measure_servers create --count "$nodes" --size 200 --keep
     [[ -z $flaws ]] || die "$name has not created all znodes"
     warm_up "$warmup_limit"
+    is_steady=$(figure .steady)
     sync -f "$work"
 }
 
@@ -101,8 +105,9 @@ fill_and_warm_up() {
 start_clients() { # ARG...
     : >"$work/events"
     rm -f "$work/pauses.json"
-    "$bin" bench pauses --servers "$servers" --size 200 --warmup 2 --json "$work/pauses.json" "$@" \
-        >/dev/null &
+    # With an odd number of znodes, each is both read and written.
+    "$bin" bench pauses --servers "$servers" --size 200 --nodes 1001 --warmup 2 \
+        --json "$work/pauses.json" "$@" >/dev/null &
     clients=$!
     sleep 3
     clients_began=$SECONDS
@@ -115,7 +120,8 @@ note_event() { jq -n --arg what "$1" '{$what, at: now}' >>"$work/events"; }
 finish_clients() { # ROW
     wait "$clients" || [[ -s $work/pauses.json ]] || die "the clients of $name have failed"
     jq -c -L "$root/scripts/lib" --arg row "$1" --arg name "$name" --slurpfile events "$work/events" \
-        'include "pauses"; {$row, $name} + run($events)' "$work/pauses.json" >>"$work/runs"
+        --argjson steady "$is_steady" 'include "pauses"; {$row, $name, $steady} + run($events)' \
+        "$work/pauses.json" >>"$work/runs"
     say "  $1: the longest wait was $(jq '.latency_us.max / 1000 | round' "$work/pauses.json") ms"
 }
 
@@ -123,7 +129,8 @@ finish_clients() { # ROW
 
 measure_action() { # ROW COMMAND...
     wants "$1" || return 0
-    start_clients --sessions 2 --rate 400 --nodes 2 --duration "$action_seconds"
+    # With few sessions, a request would also wait for the earlier ones of its own session.
+    start_clients --sessions 40 --rate 400 --duration "$action_seconds"
     note_event begins
     "${@:2}" >/dev/null
     note_event ends
@@ -222,7 +229,8 @@ done
 [[ $only == java ]] || measure ours zabkeeper
 
 jq -sc --arg machine "$(machine_and_binary)" --arg java "$java_release" --argjson nodes "$nodes" \
-    '{$machine, $java, $nodes, runs: .}' "$work/runs" >"$work/all.json"
+    --arg java_options "$JAVA_OPTS" '{$machine, $java, $java_options, $nodes, runs: .}' \
+    "$work/runs" >"$work/all.json"
 render() { jq -r -L "$root/scripts/lib" "include \"pauses\"; $1" "$work/all.json"; }
 [[ -z $json ]] || cp "$work/all.json" "$json"
 [[ -z $svg ]] || render plot >"$svg"

@@ -12,6 +12,8 @@
 # The selected server or ensemble. The process that was launched may be the parent of the server.
 launched='' server_pid='' server_dir='' port='' cluster='' servers=''
 java_release=''
+# Further options for the JVM of one server. An ensemble takes JAVA_OPTS.
+single_java_options=()
 
 # ---------------------------------------------------------------- a place to work, left clean
 
@@ -114,7 +116,8 @@ start_server() {
     } >"$dir/zoo.cfg"
     local command=("$(binary_of "$kind")" server)
     if [[ $kind == java ]]; then
-        find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -verbose:gc -XX:+ExitOnOutOfMemoryError
+        find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -verbose:gc -XX:+ExitOnOutOfMemoryError \
+            "${single_java_options[@]}"
         command=("${java_command[@]}")
     fi
     started=$(now_s) started_kind=$kind

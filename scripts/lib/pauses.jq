@@ -19,7 +19,8 @@ def report: ([.machine, .java, "\(.nodes) znodes"] - [""] | join("; ")), "",
         (map(.row) | distinct[]) as $row | .[] | select(.row == $row)
         | [.row, .name, (.latency_us | .p50, .p99, .p999, .max | ms),
             if .row == "three" then longest_by_phase else "" end]] | table(2)),
-    (.runs[] | select(.trouble != []) | "", "\(.row), \(.name): \(.trouble | join("; "))");
+    (.runs[] | select(.trouble != []) | "", "\(.row), \(.name): \(.trouble | join("; "))"),
+    (.runs[] | select(.steady == false) | "", "\(.row), \(.name): not steady after the warm-up");
 
 def left: 70;
 def right: 800;
@@ -37,6 +38,8 @@ def panel($bottom): (.[0].longest_us | length) as $seconds | ($bottom - plot_hei
     | def x: left + (right - left) * . / $seconds | round;
     def y: [$bottom - decade_height * ([. / 1000, 1] | max | log10), $top] | max | round;
     ({one: "One server", three: "Three servers"}[.[0].row] | text("bold"; left; $top - 10)),
+    (map(select(.trouble != []) | .name) | select(. != [])
+        | "Incomplete, see the report: \(join(", "))" | text("bold end"; right; $top + 16)),
     (decades | to_entries[] | ($bottom - decade_height * .key) as $y
         | "<path class=\"grid\" d=\"M\(left) \($y)H\(right)\"/>", (.value | text("soft end"; left - 8; $y + 4))),
     (range(0; $seconds + 1; $seconds / 6 | ceil) | x as $x | "\(.) s" | text("soft middle"; $x; $bottom + 18)),
