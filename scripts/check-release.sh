@@ -2,7 +2,8 @@
 # Checks a commit for a release, in a fresh clone and with no prebuilt binary. Ends with what has passed,
 # what has failed, and what could not run. It takes hours, and needs root on Debian 12 to run all steps.
 #
-#   scripts/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--list] [--all | STEP...]
+#   scripts/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--seeds N] [--list]
+#                            [--all | STEP...]
 #
 # Without a STEP it resumes: it runs the usual steps that have not passed for this commit.
 #
@@ -12,6 +13,7 @@
 # --commit COMMIT      HEAD by default; uncommitted changes are never checked
 # --dir DIR            for the clone, and each commit's logs and packages; target/check-release by default
 # --keep-dependencies  keep the tools and compiled dependencies of the commit that was checked before
+# --seeds N            the number of new seeds for the simulator; 5000 by default
 #
 # Example: scripts/check-release.sh --commit v0.3.0 packages faults
 #
@@ -38,7 +40,7 @@ declare -A purposes=(
   [hosts]="the archive's binary with glibc 2.17, in Debian 11, and on Debian 12's kernel"
   [faults]="compare faults, with the archive's binary"
   [java-failover]="compare faults again, with failover=java"
-  [seeds]="5,000 new seeds of the simulator, and the deeper search of elections"
+  [seeds]="new seeds of the simulator, and the deeper search of elections"
   [mutants]="the deliberate bugs of the simulator and of the comparison"
   [long-tls]="2^24 records over one TLS 1.2 connection"
   [install]="cargo install --git"
@@ -77,7 +79,7 @@ run_step() { # STEP
     java-failover) compare_faults java-failover --set failover=java ;;
     seeds)
       { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
-      scripts/simulate.sh --seeds 5000 --from "$(date +%s)0000"
+      scripts/simulate.sh --seeds "$seed_count" --from "$(date +%s)0000"
       cargo test --locked --profile sim --test search -- --ignored
       ;;
     mutants)
@@ -251,11 +253,17 @@ summary() {
 }
 
 revision=HEAD dir="${CARGO_TARGET_DIR:-$top/target}/check-release" keep='' list='' all='' named=()
+seed_count=5000
 while [ "$#" -gt 0 ]; do
   case $1 in
     --commit | --dir)
       [ -n "${2:-}" ] || die "$1 needs a value"
       if [ "$1" = --dir ]; then dir=$2; else revision=$2; fi
+      shift
+      ;;
+    --seeds)
+      [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || die "--seeds needs a positive number"
+      seed_count=$2
       shift
       ;;
     --keep-dependencies) keep=1 ;;
