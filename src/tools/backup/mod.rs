@@ -151,15 +151,21 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
         out.note("Stopping on SIGTERM, after a last copy");
     }
     let mut said = HashSet::new();
-    for count in 1..=POLLS_MAX {
+    let mut stale_polls = 0;
+    for _ in 0..POLLS_MAX {
+        let history_before = shipper.history().map(|history| history.number);
         for note in shipper.poll(time::wall_ms().0)?.notes {
             if !said.contains(&note) {
                 out.note(&note);
                 said.insert(note);
             }
         }
+        // Each gap in the log takes a poll.
+        if shipper.history().map(|history| history.number) == history_before {
+            stale_polls += 1;
+        }
         let is_done = shipper.is_current() && !shipper.is_waiting();
-        if is_done || (!shipper.is_current() && count >= STALE_POLLS_MAX) {
+        if is_done || (!shipper.is_current() && stale_polls >= STALE_POLLS_MAX) {
             break;
         }
         std::thread::sleep(POLL_INTERVAL);

@@ -48,8 +48,8 @@ pub(super) struct Shipper {
     given_up: Option<u32>,
     /// Whether the last poll has copied everything up to the end of the server's log.
     is_current: bool,
-    /// The error of a record, after the last one in the server's log, that could not be read. The
-    /// server may still be writing it.
+    /// Why the server seems to have more than the last record that was read. It may still be writing
+    /// the next one.
     unread: Option<String>,
 }
 
@@ -177,8 +177,8 @@ impl Shipper {
         if !self.find_place(poll)? {
             return Ok(());
         }
-        match self.ship_log(poll)? {
-            ShipOutcome::Reached => {}
+        let is_at_end = match self.ship_log(poll)? {
+            ShipOutcome::Reached => true,
             ShipOutcome::Lost => {
                 self.log_state = SourceLogState::Unknown;
                 return Ok(());
@@ -189,9 +189,11 @@ impl Shipper {
                 if !self.begin(last, poll)? {
                     return Ok(());
                 }
-                self.ship_log(poll)?;
+                // The next poll handles a further gap.
+                matches!(self.ship_log(poll)?, ShipOutcome::Reached)
             }
-        }
+        };
+        let is_current = is_at_end && self.unread.is_none();
         let Some(history) = &mut self.history else { return Ok(()) };
         let mut has_changed = match history.cover(&self.store, now_ms) {
             Err(error) if error.is_damage() => {
@@ -204,11 +206,11 @@ impl Shipper {
         let epoch = self.source.epoch().max(history.manifest.epoch);
         has_changed |= std::mem::replace(&mut history.manifest.epoch, epoch) != epoch;
         let seen_ms = history.manifest.seen_ms.unwrap_or(i64::MIN);
-        if self.unread.is_none() && seen_ms.saturating_add(SEEN_STEP_MS) <= now_ms {
+        if is_current && seen_ms.saturating_add(SEEN_STEP_MS) <= now_ms {
             history.manifest.seen_ms = Some(now_ms);
             has_changed = true;
         }
-        self.is_current = self.unread.is_none();
+        self.is_current = is_current;
         if has_changed {
             history.save(&self.store)?;
         }
@@ -359,7 +361,10 @@ impl Shipper {
                 other => break other,
             }
         };
-        let before_zxid = before.as_ref().map(|mark| mark.zxid);
+        // Our server keeps no snapshot of transactions that it has cut off, so an earlier log that
+        // ends too soon is no reason for doubt.
+        let may_follow_gap = Some(snapshot) <= self.source.gap_end()?;
+        let before_zxid = before.as_ref().filter(|_| !may_follow_gap).map(|mark| mark.zxid);
         let is_on_line = leads_on(before_zxid, snapshot, after.map(|record| record.zxid));
         Ok(is_on_line.then_some(before))
     }
@@ -376,6 +381,7 @@ impl Shipper {
         };
         let Some(mut log) = log else { return Ok(ShipOutcome::Lost) };
         let snapshots = self.source.snapshots()?;
+        let gap_end = self.source.gap_end()?;
         let mut end = ShipOutcome::Reached;
         // Whether the last record that was read is not part of the history.
         let mut is_beyond = false;
@@ -387,7 +393,13 @@ impl Shipper {
                     if matches!(is_at_end, Ok(false)) {
                         continue;
                     }
+                    let last = history.last();
+                    if gap_end > Some(last) {
+                        end = ShipOutcome::Gap(format!("The server's log has a gap after {last}"));
+                        break;
+                    }
                     let unread = is_at_end.err().map(|error| error.to_string());
+                    let unread = unread.or_else(|| later_snapshot(&self.source, &snapshots, last));
                     // A record that is being written is complete at the next poll.
                     if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
                         notes.push(format!("The server's log cannot be read on: {unread}"));
@@ -409,7 +421,7 @@ impl Shipper {
                 // Java's leaders may log a transaction twice.
                 continue;
             }
-            if !is_next(last, record.zxid, &snapshots) {
+            if !is_next(last, record.zxid, &snapshots, gap_end) {
                 let next = record.zxid;
                 end = ShipOutcome::Gap(format!(
                     "The server's log has a gap between {last} and {next}"
@@ -553,9 +565,22 @@ fn leads_on(before: Option<Zxid>, snapshot: Zxid, after: Option<Zxid>) -> bool {
 
 /// Whether `next` follows `last` in a log. A new epoch begins with 1 whatever came before, so there
 /// a snapshot in between shows that transactions are missing: the server got it from its leader.
-fn is_next(last: Zxid, next: Zxid, snapshots: &[ZxidFile]) -> bool {
-    let is_between = |zxid: Zxid| last < zxid && zxid < next && zxid.counter() != 0;
-    next.may_be_logged_after(last) && !snapshots.iter().any(|file| is_between(file.zxid))
+fn is_next(last: Zxid, next: Zxid, snapshots: &[ZxidFile], gap_end: Option<Zxid>) -> bool {
+    // A snapshot of an epoch's beginning may also be the server's own, unless a gap is known.
+    let shows_gap = |zxid: &Zxid| zxid.counter() != 0 || Some(*zxid) <= gap_end;
+    let mut ends = snapshots.iter().map(|file| file.zxid).chain(gap_end).filter(shows_gap);
+    next.may_be_logged_after(last) && !ends.any(|zxid| last < zxid && zxid < next)
+}
+
+/// Says so if a snapshot has transactions after `last`, the end of the log.
+fn later_snapshot(
+    source: &SourceDirectories,
+    snapshots: &[ZxidFile],
+    last: Zxid,
+) -> Option<String> {
+    let mut later = snapshots.iter().filter(|file| file.zxid > last && file.zxid.counter() != 0);
+    let file = later.rfind(|file| source.looks_whole(file))?;
+    Some(format!("it ends before {}. Back up another member, or wait", file.path.display()))
 }
 
 #[cfg(test)]

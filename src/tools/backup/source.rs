@@ -17,7 +17,7 @@ use crate::persistence::file_names::{
 };
 use crate::persistence::snap_stream::{SnapReader, is_valid_snapshot};
 use crate::persistence::{
-    LogRecord, LogTail, PersistenceError, SnapshotCheck, SnapshotTrailer, StreamMode,
+    LogRecord, LogTail, PersistenceError, SnapshotCheck, SnapshotTrailer, StreamMode, gap_end,
 };
 use crate::proto::{Epoch, Zxid};
 
@@ -36,6 +36,16 @@ impl SourceDirectories {
     /// The snapshots by name, oldest first. They need not be complete.
     pub(super) fn snapshots(&self) -> Result<Vec<ZxidFile>, BackupError> {
         Ok(sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?)
+    }
+
+    /// The newest snapshot before which the log may lack transactions. Java leaves no such mark.
+    pub(super) fn gap_end(&self) -> Result<Option<Zxid>, BackupError> {
+        Ok(gap_end(self.disk.as_ref(), &self.log_dir)?)
+    }
+
+    /// Whether the snapshot ends as a complete one does.
+    pub(super) fn looks_whole(&self, snapshot: &ZxidFile) -> bool {
+        is_valid_snapshot(self.disk.as_ref(), &snapshot.path).unwrap_or(false)
     }
 
     /// The accepted epoch; 0 if there is none, as for a standalone server.
@@ -86,7 +96,7 @@ impl SourceDirectories {
         file: &ZxidFile,
         (store, number): (&Store, u32),
     ) -> Result<Option<Snapshot>, BackupError> {
-        if !is_valid_snapshot(self.disk.as_ref(), &file.path).unwrap_or(false) {
+        if !self.looks_whole(file) {
             return Ok(None);
         }
         let Ok(mut input) = self.disk.open(&file.path) else { return Ok(None) };

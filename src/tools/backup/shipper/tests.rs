@@ -171,19 +171,27 @@ impl<'a> Server<'a> {
         for _ in 0..self.rng.roll(5) {
             self.apply(self.last().next());
         }
-        {
-            let mut files = self.files.borrow_mut();
-            let replacement = files.begin_replacement().unwrap();
-            let tree = self.tree.borrow();
-            let act = |act: &mut dyn FnMut(&DataTree)| act(&tree);
-            let mut source = TreeSnapshot::begin(act, true).unwrap();
-            replacement.serialize(source.zxid(), &self.sessions.borrow(), &mut source).unwrap();
-            files.finish_replacement().unwrap();
-        }
-        self.committed.set(self.last());
+        self.store_leaders_snapshot(self.rng.roll(2) == 0);
         if self.rng.roll(2) == 0 {
             self.begin_epoch();
         }
+    }
+
+    fn store_leaders_snapshot(&self, is_in_place: bool) {
+        let mut files = self.files.borrow_mut();
+        let tree = self.tree.borrow();
+        let act = |act: &mut dyn FnMut(&DataTree)| act(&tree);
+        let mut source = TreeSnapshot::begin(act, true).unwrap();
+        let zxid = source.zxid();
+        if is_in_place {
+            files.snap_log().serialize(zxid, &self.sessions.borrow(), &mut source).unwrap();
+            files.continue_after(zxid).unwrap();
+        } else {
+            let replacement = files.begin_replacement().unwrap();
+            replacement.serialize(zxid, &self.sessions.borrow(), &mut source).unwrap();
+            files.finish_replacement().unwrap();
+        }
+        self.committed.set(self.last());
     }
 
     /// Writes transactions that never reach the disk. `observe` sees them before the power fails.
@@ -431,9 +439,11 @@ fn a_snapshot_has_to_fit_the_log_around_it() {
     check(5, epoch, epoch + 1, true);
 
     let at = |zxid| ZxidFile { zxid: Zxid(zxid), path: PathBuf::new() };
-    assert!(is_next(Zxid(5), Zxid(6), &[]) && !is_next(Zxid(5), Zxid(7), &[]));
-    assert!(is_next(Zxid(5), Zxid(epoch + 1), &[at(3), at(5), at(epoch), at(epoch + 1)]));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(9)]));
+    assert!(is_next(Zxid(5), Zxid(6), &[], None) && !is_next(Zxid(5), Zxid(7), &[], None));
+    assert!(is_next(Zxid(5), Zxid(epoch + 1), &[at(3), at(5), at(epoch), at(epoch + 1)], None));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(9)], None));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[], Some(Zxid(9))));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(epoch)], Some(Zxid(2 * epoch))));
 }
 
 /// A place for backups on the real disk.
@@ -649,4 +659,79 @@ fn a_backup_is_not_current_if_the_newest_log_is_damaged() {
     let shipper = backup.shipper.as_mut().unwrap();
     let notes = [0, 1, 2].map(|_| shipper.poll(server.clock_ms.get()).unwrap().notes);
     assert!(!shipper.is_current() && notes.concat().iter().any(|note| note.contains("log.")));
+}
+
+/// A server that has logged ten transactions, and has 30 more only in its tree.
+fn server_with_gap(rng: &SeededRng) -> Server<'_> {
+    let server = Server::start(SimDisk::default(), rng);
+    server.write_some(10);
+    for _ in 0..30 {
+        server.apply(server.last().next());
+    }
+    server
+}
+
+#[test]
+fn a_backup_has_the_transactions_that_came_with_a_leaders_snapshot() {
+    let mut wrong = Vec::new();
+    for case in 0..8 {
+        let [is_following, is_start_of_epoch, is_idle] = [1, 2, 4].map(|bit| case & bit != 0);
+        let rng = SeededRng(Cell::new(1));
+        let server = server_with_gap(&rng);
+        let mut backup = Backup::new(None);
+        if is_following {
+            backup.poll(&server, false);
+        }
+        if is_start_of_epoch {
+            server.tree.borrow_mut().set_last_processed_zxid(Zxid::new(Epoch(1), 0));
+        }
+        server.store_leaders_snapshot(true);
+        if !is_idle {
+            server.begin_epoch();
+        }
+        backup.poll(&server, false);
+        backup.poll(&server, false);
+        let store = backup.store();
+        let point = RestorePoint::find(&store, RestoreSelector::Newest, None).ok();
+        let restored = point.and_then(|point| restored_tree::load(&store, &point).ok());
+        let is_right = restored.is_some_and(|(tree, _)| tree.tree_digest() == server.digest());
+        if !is_right || !backup.shipper.unwrap().is_current() {
+            wrong.push((is_following, is_start_of_epoch, is_idle));
+        }
+    }
+    assert_eq!(wrong, []);
+}
+
+#[test]
+fn without_a_mark_a_backup_is_not_current_while_a_snapshot_is_ahead_of_the_log() {
+    let rng = SeededRng(Cell::new(1));
+    let server = server_with_gap(&rng);
+    let mut backup = Backup::new(None);
+    backup.poll(&server, false);
+    server.store_leaders_snapshot(true);
+    server.disk.remove(&data().join("version-2/gapBefore.28")).unwrap();
+    backup.poll(&server, false);
+    assert!(!backup.shipper.as_ref().unwrap().is_current());
+    server.write_some(1);
+    backup.poll(&server, false);
+    assert!(backup.shipper.as_ref().unwrap().is_current());
+    backup.check(&server, 2, server.last());
+}
+
+#[test]
+fn a_backup_is_not_current_before_it_has_passed_the_last_gap() {
+    let rng = SeededRng(Cell::new(1));
+    let server = server_with_gap(&rng);
+    let mut backup = Backup::new(None);
+    backup.poll(&server, false);
+    for _ in 0..2 {
+        server.apply(server.last().next());
+        server.store_leaders_snapshot(true);
+        server.write_some(5);
+    }
+    for is_current in [false, true] {
+        backup.poll(&server, false);
+        assert_eq!(backup.shipper.as_ref().unwrap().is_current(), is_current);
+    }
+    backup.check(&server, 3, server.last());
 }
