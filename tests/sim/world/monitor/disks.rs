@@ -7,7 +7,7 @@ use zabkeeper::proto::{Epoch, Zxid};
 use super::history::{History, version_in};
 use super::stored::{self, Logs};
 use super::{Verdict, require};
-use crate::kernel::disk::Disk;
+use crate::kernel::disk::{Disk, View};
 use crate::world::java;
 use crate::world::members::Sid;
 use crate::world::settings::Settings;
@@ -78,13 +78,21 @@ impl Disks {
         let (durable, logs) = self.servers.entry(sid).or_default();
         let newest_snapshot = stored::newest_snapshot(disk, stored::SNAPSHOTS).unwrap_or_default();
         let in_file = Epoch(stored::number(disk, "currentEpoch")?);
-        let has_outdated_epoch = durable.has_outdated_epoch && in_file > newest_snapshot.epoch();
+        // A process that was killed before the loss may have left an epoch that is not durable yet.
+        let unsynced = || stored::number_in(View::Live, disk, "currentEpoch").map(Epoch);
+        let has_outdated_epoch =
+            durable.has_outdated_epoch && in_file.max(unsynced()?) > newest_snapshot.epoch();
+        let end = logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end);
+        // A log without a transaction does not count, because a start removes it.
+        let has_lost_logs = durable.has_lost_logs
+            && end <= newest_snapshot
+            && !stored::needs_no_log(disk, &self.log_dir);
         let new = Durable {
-            end: logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end),
+            end,
             newest_snapshot,
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
             current_epoch: if has_outdated_epoch { newest_snapshot.epoch() } else { in_file },
-            has_lost_logs: durable.has_lost_logs && stored::lacks_logs(disk, &self.log_dir),
+            has_lost_logs,
             has_outdated_epoch,
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
             next_config: version_in(&java::text(disk, java::NEXT)),

@@ -87,8 +87,11 @@ fn record(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
 
 /// Whether `dir` has neither a log nor the mark that it needs none.
 pub fn lacks_logs(disk: &Disk, dir: &str) -> bool {
-    let mark = disk.read(View::Durable, &format!("{dir}/{NO_LOG_FILE}"));
-    mark.is_none() && numbered(disk, dir, "log.").is_empty()
+    !needs_no_log(disk, dir) && numbered(disk, dir, "log.").is_empty()
+}
+
+pub fn needs_no_log(disk: &Disk, dir: &str) -> bool {
+    disk.read(View::Durable, &format!("{dir}/{NO_LOG_FILE}")).is_some()
 }
 
 /// One whose name is durable before its content does not count.
@@ -113,9 +116,13 @@ fn numbered(disk: &Disk, dir: &str, prefix: &str) -> Vec<(Zxid, InodeId)> {
 
 /// The number in the first line of a file beside the snapshots; 0 without the file.
 pub fn number(disk: &Disk, name: &str) -> Verdict<i64> {
-    let dir = disk.find(View::Durable, ROOT, SNAPSHOTS);
-    let Ok(file) = dir.and_then(|dir| disk.find(View::Durable, dir, name)) else { return Ok(0) };
-    let text = String::from_utf8_lossy(disk.inode(file).bytes(View::Durable));
+    number_in(View::Durable, disk, name)
+}
+
+pub fn number_in(view: View, disk: &Disk, name: &str) -> Verdict<i64> {
+    let dir = disk.find(view, ROOT, SNAPSHOTS);
+    let Ok(file) = dir.and_then(|dir| disk.find(view, dir, name)) else { return Ok(0) };
+    let text = String::from_utf8_lossy(disk.inode(file).bytes(view));
     let number = text.lines().next().and_then(|line| line.parse().ok());
     number.ok_or_else(|| ("well-formed", format!("{name} holds {text:?}")))
 }
