@@ -367,8 +367,8 @@ impl Cluster {
 
     /// Starts servers without waiting.
     pub fn spawn(&mut self, id: usize) {
-        let properties = self.setup.properties.clone();
-        self.node_mut(id).spawn(&properties);
+        let setup = self.setup.clone();
+        self.node_mut(id).spawn(&setup);
     }
 
     /// Starts a server and waits until it serves.
@@ -626,12 +626,12 @@ impl Node {
         fs::write(self.conf_path(), format!("{rest}{key}={value}\n")).unwrap();
     }
 
-    fn spawn(&mut self, properties: &[String]) {
+    fn spawn(&mut self, setup: &ClusterSetup) {
         if self.is_running() {
             return;
         }
         let log = File::options().create(true).append(true).open(self.log_path()).unwrap();
-        let properties = [properties, &self.properties].concat();
+        let properties = [&setup.properties[..], &self.properties].concat();
         let mut command = match &self.release {
             Some(release) => release.command(&self.conf_path(), &properties),
             None => self.target.command(&self.conf_path(), &properties),
@@ -643,6 +643,10 @@ impl Node {
         }
         if let Some(host) = &self.host {
             command = host.enter(&command);
+        }
+        if setup.has_large_values && self.target == Target::Java {
+            // Java keeps its last 500 transactions, whatever their size. This variable wins over flags.
+            command.env("_JAVA_OPTIONS", "-Xmx1500m");
         }
         command.current_dir(&self.dir).stdin(Stdio::null());
         command.stdout(log.try_clone().unwrap()).stderr(log);
