@@ -67,6 +67,11 @@ pub trait ElectionPeer: Send + Sync {
     /// Called outside an election when a voter looks for a leader (Java: `Leader.reportLookingSid`,
     /// which lets a leader without followers give up early).
     fn report_looking_voter(&self, voter: LookingVoter);
+    /// Whether this leader has given up, and waits for its disk. It must not answer as a leader then,
+    /// or Java's voters would try to follow it for as long as the disk hangs.
+    fn is_leaving_with_backlog(&self) -> bool {
+        false
+    }
     /// Called with each notification of a voter.
     fn report_voter(&self, _sid: ServerId, _report: VoterReport) {}
     /// Called when a server refuses connections.

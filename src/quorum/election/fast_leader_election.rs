@@ -612,6 +612,7 @@ impl Shared {
                     && self.answers.lock().allows(sid, Instant::now()))
         };
         if let Some(answer) = reaction.answer
+            && !self.peer.is_leaving_with_backlog()
             && may_answer()
         {
             outgoing.send(self.notification(vec![sid], &answer));

@@ -143,6 +143,7 @@ impl<'a> LeadLoop<'a> {
             return elect("Unexpected internal error");
         }
         if let Err(backlog) = check_backlog(self.server) {
+            leader.peer().set_leaving_with_backlog(true);
             return elect(backlog.to_string());
         }
         if leader.tree_poll.contradicts_itself() {

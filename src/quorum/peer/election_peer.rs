@@ -1,6 +1,7 @@
 //! A member as its elections see it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::quorum_peer::QuorumPeer;
 use crate::auth::QuorumAuth;
@@ -144,6 +145,10 @@ impl ElectionPeer for QuorumPeer {
         if let Some(hook) = hook {
             hook(voter);
         }
+    }
+
+    fn is_leaving_with_backlog(&self) -> bool {
+        self.is_leaving_with_backlog.load(Ordering::SeqCst)
     }
 
     fn is_running(&self) -> bool {

@@ -8,6 +8,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::failover::pauses::Pauses;
@@ -101,6 +102,7 @@ pub struct QuorumPeer {
     learner_masters: Mutex<LearnerMasters>,
     /// The leader's callback for voters that look for another leader.
     pub(super) on_looking_voter: Mutex<Option<OnLookingVoter>>,
+    pub(super) is_leaving_with_backlog: AtomicBool,
     pub(super) voter_reports: Mutex<VoterReports>,
     pub(super) known_histories: Mutex<KnownHistories>,
     pub(super) pauses: Mutex<Pauses>,
@@ -147,6 +149,7 @@ impl QuorumPeer {
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
+            is_leaving_with_backlog: AtomicBool::new(false),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
             pauses: Mutex::new(Rank::Leaf, Pauses::default()),
@@ -370,6 +373,11 @@ impl QuorumPeer {
     /// Called when an operator has named the next one.
     pub(crate) fn prescribe_learner_master(&self, sid: ServerId) {
         self.learner_masters.lock().prescribe(sid);
+    }
+
+    /// Says whether this leader ends its role because its log lags. That end waits for the disk.
+    pub(crate) fn set_leaving_with_backlog(&self, is_leaving: bool) {
+        self.is_leaving_with_backlog.store(is_leaving, Ordering::SeqCst);
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader
