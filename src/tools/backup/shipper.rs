@@ -227,6 +227,9 @@ impl Shipper {
 
     /// Opens the newest history, unless it is damaged or a newer one has lost its manifest.
     fn open_newest(&mut self, poll: &mut PollReport) -> Result<(), BackupError> {
+        // A killed backup may have replaced a manifest without a sync. A power loss would bring the old
+        // one back, after its files have been removed here.
+        self.store.sync_manifests()?;
         let unlisted = self.store.unlisted()?;
         for number in unlisted.remnants {
             self.store.remove_remnant(number)?;

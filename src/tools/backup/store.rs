@@ -226,7 +226,7 @@ impl Store {
             self.disk.remove(&edition).map_err(at("remove", &edition))?;
         }
         written?;
-        self.disk.sync_dir(&self.dir).map_err(at("sync", &self.dir))?;
+        self.sync_manifests()?;
         for name in names.iter().filter(|name| is_edition(name)) {
             let path = folder.join(name);
             self.disk.remove(&path).map_err(at("remove", &path))?;
@@ -281,6 +281,11 @@ impl Store {
         Ok(())
     }
 
+    /// Makes the names of the manifests durable.
+    pub(super) fn sync_manifests(&self) -> Result<(), BackupError> {
+        self.disk.sync_dir(&self.dir).map_err(at("sync", &self.dir))
+    }
+
     /// Makes the names of a history's files durable.
     pub(super) fn sync_folder(&self, number: u32) -> Result<(), BackupError> {
         let folder = self.folder(number);
@@ -330,7 +335,7 @@ impl Store {
                 self.disk.remove(&path).map_err(at("remove", &path))?;
             }
         }
-        self.disk.sync_dir(&self.dir).map_err(at("sync", &self.dir))?;
+        self.sync_manifests()?;
         self.remove_remnant(number)
     }
 

@@ -735,3 +735,25 @@ fn a_backup_is_not_current_before_it_has_passed_the_last_gap() {
     }
     backup.check(&server, 3, server.last());
 }
+
+#[test]
+fn a_power_loss_after_a_kill_damages_no_history() {
+    for call in 0.. {
+        let rng = SeededRng(Cell::new(1));
+        let server = Server::start(SimDisk::default(), &rng);
+        let mut backup = Backup::new(None);
+        server.write_some(5);
+        backup.poll(&server, false);
+        server.write_some(5);
+        backup.disk.fail_all_from(backup.disk.calls() + call);
+        if backup.shipper.take().unwrap().poll(server.clock_ms.get()).is_ok() {
+            assert!(call > 5);
+            return;
+        }
+        backup.disk = backup.disk.after_kill();
+        backup.poll(&server, false);
+        backup.store().sync_folder(1).unwrap();
+        backup.disk = backup.disk.after_power_loss(Unsynced::Lost);
+        assert!(backup.store().load_newest(1).is_ok(), "call {call}");
+    }
+}
