@@ -45,6 +45,8 @@ rows_all=(one three "${actions[@]}")
 rows=${rows_all[*]} pairs=1 parent=${TMPDIR:-/tmp} only='' json='' svg=''
 duration=180 action_seconds=8 rate=3000 nodes=1500000 ephemerals=50000 watches=500000
 heap_options='-Xms4g -Xmx4g -XX:+AlwaysPreTouch'
+# The session with the watches sends no ping while its znodes are created.
+watcher_timeout_ms=600000
 
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
@@ -160,18 +162,22 @@ measure_ephemerals() {
 
 has_watches() { [[ $(send_word wchs) == *"Total watches:$watches"* ]]; }
 
+is_watcher_done() { has_watches || ! kill -0 "$1"; }
+
 list_watches() { send_word wchc && send_word wchp; }
 
 measure_watches() {
-    "$bin" bench idle --servers "$servers" --sessions 1 --watches "$watches" --duration 3600 >/dev/null &
+    "$bin" bench idle --servers "$servers" --sessions 1 --watches "$watches" --duration 3600 \
+        --session-timeout "$watcher_timeout_ms" >/dev/null &
     local watcher=$!
-    await 'setting the watches' has_watches
+    await 'setting the watches' is_watcher_done "$watcher"
+    has_watches || die "the client with the watches has failed"
     measure_action watches list_watches
     kill "$watcher"
 }
 
 measure_one() {
-    start_server "$kind" "$work/one" 4g '4lw.commands.whitelist=*'
+    start_server "$kind" "$work/one" 4g '4lw.commands.whitelist=*' "maxSessionTimeout=$watcher_timeout_ms"
     first_read "$work/one"
     fill_and_warm_up
     if wants one; then
