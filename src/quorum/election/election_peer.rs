@@ -69,7 +69,7 @@ pub trait ElectionPeer: Send + Sync {
     fn report_looking_voter(&self, voter: LookingVoter);
     /// Whether this leader has given up, and waits for its disk. It must not answer as a leader then,
     /// or Java's voters would try to follow it for as long as the disk hangs.
-    fn is_leaving_with_backlog(&self) -> bool {
+    fn is_stepping_down(&self) -> bool {
         false
     }
     /// Called with each notification of a voter.

@@ -506,7 +506,7 @@ impl Shared {
             ServerState::Looking => outgoing.vote,
             state => Vote { state, ..self.peer.current_vote() },
         };
-        if silence::has_news(&own, asked) {
+        if silence::has_news(&own, asked) && !self.peer.is_stepping_down() {
             outgoing.send(self.notification(vec![sid], &own));
         }
     }
@@ -612,7 +612,7 @@ impl Shared {
                     && self.answers.lock().allows(sid, Instant::now()))
         };
         if let Some(answer) = reaction.answer
-            && !self.peer.is_leaving_with_backlog()
+            && !self.peer.is_stepping_down()
             && may_answer()
         {
             outgoing.send(self.notification(vec![sid], &answer));

@@ -58,7 +58,6 @@ pub fn lead(
     })));
     let result = lead_with(&leader, database, summary, &events, ask_voters);
     peer.set_on_looking_voter(None);
-    peer.set_leaving_with_backlog(false);
     result
 }
 

@@ -33,6 +33,12 @@ fn elect(why: impl Into<String>) -> ControlFlow<End> {
     Break((why.into(), Outcome::Lost))
 }
 
+/// Ends the role where Java's leader would go on.
+fn step_down(leader: &Leader, why: impl Into<String>) -> ControlFlow<End> {
+    leader.peer().set_stepping_down(true);
+    elect(why)
+}
+
 pub(super) struct LeadLoop<'a> {
     leader: &'a Leader,
     acceptor: &'a mut LearnerCnxAcceptor,
@@ -143,11 +149,10 @@ impl<'a> LeadLoop<'a> {
             return elect("Unexpected internal error");
         }
         if let Err(backlog) = check_backlog(self.server) {
-            leader.peer().set_leaving_with_backlog(true);
-            return elect(backlog.to_string());
+            return step_down(leader, backlog.to_string());
         }
         if leader.tree_poll.contradicts_itself() {
-            return elect("the digests of its transactions are not those of its tree");
+            return step_down(leader, "the digests of its transactions are not those of its tree");
         }
         if leader.tree_poll.take_confirmation() {
             self.writer.confirm_copied_tree();
@@ -171,7 +176,8 @@ impl<'a> LeadLoop<'a> {
         let is_stuck = leader.broadcast.waits_for_old_members();
         self.stuck_ticks = if is_stuck { self.stuck_ticks + 1 } else { 0 };
         if self.stuck_ticks > leader.peer().live_settings().sync_limit.int() {
-            return elect("proposals wait for servers that a reconfiguration has removed");
+            let why = "proposals wait for servers that a reconfiguration has removed";
+            return step_down(leader, why);
         }
         require_quorum(leader)
     }

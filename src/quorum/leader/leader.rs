@@ -369,6 +369,7 @@ impl SyncMaster for Leader {
         if verdict.steps_down {
             let why = "a quorum has another tree than this server, which lets another lead";
             client_line!(Error, "{why}");
+            self.peer().set_stepping_down(true);
             self.end(why);
         }
         verdict.is_confirmed

@@ -147,8 +147,8 @@ impl ElectionPeer for QuorumPeer {
         }
     }
 
-    fn is_leaving_with_backlog(&self) -> bool {
-        self.is_leaving_with_backlog.load(Ordering::SeqCst)
+    fn is_stepping_down(&self) -> bool {
+        self.is_stepping_down.load(Ordering::SeqCst)
     }
 
     fn is_running(&self) -> bool {

@@ -102,7 +102,7 @@ pub struct QuorumPeer {
     learner_masters: Mutex<LearnerMasters>,
     /// The leader's callback for voters that look for another leader.
     pub(super) on_looking_voter: Mutex<Option<OnLookingVoter>>,
-    pub(super) is_leaving_with_backlog: AtomicBool,
+    pub(super) is_stepping_down: AtomicBool,
     pub(super) voter_reports: Mutex<VoterReports>,
     pub(super) known_histories: Mutex<KnownHistories>,
     pub(super) pauses: Mutex<Pauses>,
@@ -149,7 +149,7 @@ impl QuorumPeer {
             divergence: Mutex::new(Rank::Leaf, DivergenceState::default()),
             learner_masters: Mutex::new(Rank::Leaf, LearnerMasters::default()),
             on_looking_voter: Mutex::new(Rank::Leaf, None),
-            is_leaving_with_backlog: AtomicBool::new(false),
+            is_stepping_down: AtomicBool::new(false),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
             pauses: Mutex::new(Rank::Leaf, Pauses::default()),
@@ -375,9 +375,9 @@ impl QuorumPeer {
         self.learner_masters.lock().prescribe(sid);
     }
 
-    /// Says whether this leader ends its role because its log lags. That end waits for the disk.
-    pub(crate) fn set_leaving_with_backlog(&self, is_leaving: bool) {
-        self.is_leaving_with_backlog.store(is_leaving, Ordering::SeqCst);
+    /// Says whether this leader ends its role where Java's would go on. That end waits for the disk.
+    pub(crate) fn set_stepping_down(&self, is_stepping_down: bool) {
+        self.is_stepping_down.store(is_stepping_down, Ordering::SeqCst);
     }
 
     /// Sets the callback for voters that look for a leader while this server does not. A leader

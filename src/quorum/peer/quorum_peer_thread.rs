@@ -185,6 +185,7 @@ fn run(
         let next = peer.memory.lock().after(leader, outcome, time::elapsed_ms());
         let next_state = state_for(peer, next);
         peer.state().set_server_state(next_state);
+        peer.set_stepping_down(false);
         peer.state().log();
         if next_state != ServerState::Leading {
             peer.early_listeners().close();

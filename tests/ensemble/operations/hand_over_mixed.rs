@@ -1,10 +1,11 @@
 //! Changes of the leader beside members that know no hand-over: Java's, and an earlier release.
 
-use crate::harness::administered::{Administered, patient};
+use crate::harness::administered::{Administered, Outcome, patient};
 use crate::harness::release::Release;
-use crate::harness::scenarios::{create, stop_and_compare};
+use crate::harness::scenarios::{create, retry, stop_and_compare};
 use crate::harness::steady::Steady;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
+use crate::support::tracer::Tracer;
 
 /// `None` without Java.
 fn beside_java(voters: [Target; 3]) -> Option<Administered> {
@@ -49,6 +50,24 @@ fn the_leadership_moves_to_release_4b6048d4_and_back() {
         assert_eq!(cluster.transfer(&format!("--to {leader}")), leader);
         client.raw().expect_closed().unwrap();
     }
+    stop_and_compare(&mut cluster);
+}
+
+#[test]
+fn javas_voters_take_over_from_a_leader_whose_disk_hangs() {
+    let cluster = Tracer::is_possible().then(|| beside_java([J, J, Z]));
+    let Some(mut cluster) = cluster.flatten() else { return };
+    cluster.node(3).set_conf("forceSync", "yes");
+    cluster.start_with_leader(3);
+    let pid = cluster.node(3).pid().unwrap();
+    let disk = Tracer::inject(pid, "fsync,fdatasync:delay_enter=600000000");
+    create(&mut cluster.client(1), "/before", b"");
+    // The command waits for the old leader to follow, which needs its disk.
+    Outcome::of(&mut cluster.command(&[3], "--timeout 5"));
+    cluster.await_leader(&[1, 2]);
+    retry(&cluster, &[1, 2], |client| client.set("/before", Some(b"after"), -1));
+    drop(disk);
+    cluster.await_serving(&[1, 2, 3]);
     stop_and_compare(&mut cluster);
 }
 

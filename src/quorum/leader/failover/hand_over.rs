@@ -197,7 +197,10 @@ pub(crate) fn finish(
             leader.learners.name_leader((sid, by_operator), last, peer);
             (format!("server {sid} takes over"), next)
         }
-        Successor::Elected => ("an election finds the next leader".to_owned(), Outcome::Yielded),
+        Successor::Elected => {
+            peer.set_stepping_down(true);
+            ("an election finds the next leader".to_owned(), Outcome::Yielded)
+        }
     };
     release_learners(leader, FLUSH_TIMEOUT);
     if !peer.server_slot().is_holding() {
