@@ -186,6 +186,7 @@ impl Shipper {
             ShipOutcome::Gap(why) => {
                 poll.notes.push(why);
                 let last = self.history.as_ref().map(OpenHistory::last);
+                self.cover_before_gap(now_ms, poll)?;
                 if !self.begin(last, poll)? {
                     return Ok(());
                 }
@@ -221,6 +222,23 @@ impl Shipper {
         {
             history.manifest.snapshots.push(snapshot);
             history.save(&self.store)?;
+        }
+        Ok(())
+    }
+
+    /// Makes the states before a gap restorable, because no later poll returns to this history.
+    fn cover_before_gap(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
+        let Some(history) = &mut self.history else { return Ok(()) };
+        // A snapshot that does not name its end may reach into the gap.
+        if history.manifest.snapshots.iter().any(|snapshot| snapshot.until.is_none()) {
+            return Ok(());
+        }
+        let number = history.number;
+        match history.cover(&self.store, now_ms) {
+            Ok(true) => history.save(&self.store)?,
+            Ok(false) => {}
+            Err(error) if error.is_damage() => self.give_up(number, &error, poll),
+            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -364,9 +382,9 @@ impl Shipper {
                 other => break other,
             }
         };
-        // Our server keeps no snapshot of transactions that it has cut off, so an earlier log that
-        // ends too soon is no reason for doubt.
-        let may_follow_gap = Some(snapshot) <= self.source.gap_end()?;
+        // The marked snapshot is a leader's, so a log that ends before it is no reason for doubt. An
+        // older one may have transactions that Java has cut off.
+        let may_follow_gap = Some(snapshot) == self.source.gap_end()?;
         let before_zxid = before.as_ref().filter(|_| !may_follow_gap).map(|mark| mark.zxid);
         let is_on_line = leads_on(before_zxid, snapshot, after.map(|record| record.zxid));
         Ok(is_on_line.then_some(before))
@@ -384,7 +402,7 @@ impl Shipper {
         };
         let Some(mut log) = log else { return Ok(ShipOutcome::Lost) };
         let snapshots = self.source.snapshots()?;
-        let gap_end = self.source.gap_end()?;
+        let gap_ends = gap_ends(&self.source, &snapshots, history.last())?;
         let mut end = ShipOutcome::Reached;
         // Whether the last record that was read is not part of the history.
         let mut is_beyond = false;
@@ -397,8 +415,9 @@ impl Shipper {
                         continue;
                     }
                     let last = history.last();
-                    if gap_end > Some(last) {
-                        end = ShipOutcome::Gap(format!("The server's log has a gap after {last}"));
+                    if gap_ends.iter().any(|zxid| *zxid > last) {
+                        let why = format!("The server's log may have a gap after {last}");
+                        end = ShipOutcome::Gap(why);
                         break;
                     }
                     let unread = is_at_end.err().map(|error| error.to_string());
@@ -424,10 +443,11 @@ impl Shipper {
                 // Java's leaders may log a transaction twice.
                 continue;
             }
-            if !is_next(last, record.zxid, &snapshots, gap_end) {
+            if !is_next(last, record.zxid, &snapshots, &gap_ends) {
                 let next = record.zxid;
+                let has = if next.may_be_logged_after(last) { "may have" } else { "has" };
                 end = ShipOutcome::Gap(format!(
-                    "The server's log has a gap between {last} and {next}"
+                    "The server's log {has} a gap between {last} and {next}"
                 ));
                 is_beyond = true;
                 break;
@@ -568,11 +588,23 @@ fn leads_on(before: Option<Zxid>, snapshot: Zxid, after: Option<Zxid>) -> bool {
 
 /// Whether `next` follows `last` in a log. A new epoch begins with 1 whatever came before, so there
 /// a snapshot in between shows that transactions are missing: the server got it from its leader.
-fn is_next(last: Zxid, next: Zxid, snapshots: &[ZxidFile], gap_end: Option<Zxid>) -> bool {
-    // A snapshot of an epoch's beginning may also be the server's own, unless a gap is known.
-    let shows_gap = |zxid: &Zxid| zxid.counter() != 0 || Some(*zxid) <= gap_end;
-    let mut ends = snapshots.iter().map(|file| file.zxid).chain(gap_end).filter(shows_gap);
+fn is_next(last: Zxid, next: Zxid, snapshots: &[ZxidFile], gap_ends: &[Zxid]) -> bool {
+    let within_epochs = snapshots.iter().map(|file| file.zxid).filter(|zxid| zxid.counter() != 0);
+    let mut ends = within_epochs.chain(gap_ends.iter().copied());
     next.may_be_logged_after(last) && !ends.any(|zxid| last < zxid && zxid < next)
+}
+
+/// The snapshots after `last` that the log may never reach: the marked one, and those of an epoch's
+/// beginning. Java leaves no mark, so each of these may have come from a leader.
+fn gap_ends(
+    source: &SourceDirectories,
+    snapshots: &[ZxidFile],
+    last: Zxid,
+) -> Result<Vec<Zxid>, BackupError> {
+    let beginnings = snapshots.iter().filter(|file| file.zxid > last && file.zxid.counter() == 0);
+    let whole = beginnings.filter(|file| source.may_be_whole(file));
+    let marked = source.gap_end()?.filter(|zxid| *zxid > last);
+    Ok(whole.map(|file| file.zxid).chain(marked).collect())
 }
 
 /// Says so if a snapshot has transactions after `last`, the end of the log.
@@ -582,7 +614,7 @@ fn later_snapshot(
     last: Zxid,
 ) -> Option<String> {
     let mut later = snapshots.iter().filter(|file| file.zxid > last && file.zxid.counter() != 0);
-    let file = later.rfind(|file| source.looks_whole(file))?;
+    let file = later.rfind(|file| source.may_be_whole(file))?;
     Some(format!("it ends before {}. Back up another member, or wait", file.path.display()))
 }
 

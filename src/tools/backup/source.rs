@@ -43,9 +43,10 @@ impl SourceDirectories {
         Ok(gap_end(self.disk.as_ref(), &self.log_dir)?)
     }
 
-    /// Whether the snapshot ends as a complete one does.
-    pub(super) fn looks_whole(&self, snapshot: &ZxidFile) -> bool {
-        is_valid_snapshot(self.disk.as_ref(), &snapshot.path).unwrap_or(false)
+    /// Whether the snapshot ends as a complete one does, or is there but cannot be read.
+    pub(super) fn may_be_whole(&self, snapshot: &ZxidFile) -> bool {
+        let is_valid = is_valid_snapshot(self.disk.as_ref(), &snapshot.path);
+        is_valid.unwrap_or_else(|error| !is_gone(&error))
     }
 
     /// The accepted epoch; 0 if there is none, as for a standalone server.
@@ -96,7 +97,7 @@ impl SourceDirectories {
         file: &ZxidFile,
         (store, number): (&Store, u32),
     ) -> Result<Option<Snapshot>, BackupError> {
-        if !self.looks_whole(file) {
+        if !is_valid_snapshot(self.disk.as_ref(), &file.path).unwrap_or(false) {
             return Ok(None);
         }
         let Ok(mut input) = self.disk.open(&file.path) else { return Ok(None) };

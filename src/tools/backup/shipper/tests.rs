@@ -439,11 +439,11 @@ fn a_snapshot_has_to_fit_the_log_around_it() {
     check(5, epoch, epoch + 1, true);
 
     let at = |zxid| ZxidFile { zxid: Zxid(zxid), path: PathBuf::new() };
-    assert!(is_next(Zxid(5), Zxid(6), &[], None) && !is_next(Zxid(5), Zxid(7), &[], None));
-    assert!(is_next(Zxid(5), Zxid(epoch + 1), &[at(3), at(5), at(epoch), at(epoch + 1)], None));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(9)], None));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[], Some(Zxid(9))));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(epoch)], Some(Zxid(2 * epoch))));
+    assert!(is_next(Zxid(5), Zxid(6), &[], &[]) && !is_next(Zxid(5), Zxid(7), &[], &[]));
+    assert!(is_next(Zxid(5), Zxid(epoch + 1), &[at(3), at(5), at(epoch), at(epoch + 1)], &[]));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(9)], &[]));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[], &[Zxid(9)]));
+    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(epoch)], &[Zxid(epoch)]));
 }
 
 /// A place for backups on the real disk.
@@ -756,4 +756,63 @@ fn a_power_loss_after_a_kill_damages_no_history() {
         backup.disk = backup.disk.after_power_loss(Unsynced::Lost);
         assert!(backup.store().load_newest(1).is_ok(), "call {call}");
     }
+}
+
+#[test]
+fn without_a_mark_a_snapshot_of_an_epochs_beginning_begins_a_history() {
+    for is_idle in [true, false] {
+        let rng = SeededRng(Cell::new(1));
+        let server = server_with_gap(&rng);
+        let mut backup = Backup::new(None);
+        backup.poll(&server, false);
+        server.tree.borrow_mut().set_last_processed_zxid(Zxid::new(Epoch(1), 0));
+        server.store_leaders_snapshot(true);
+        server.disk.remove(&data().join("version-2/gapBefore.100000000")).unwrap();
+        if !is_idle {
+            server.write_some(1);
+        }
+        for _ in 0..2 {
+            backup.poll(&server, false);
+            assert!(backup.shipper.take().unwrap().is_current());
+        }
+        let point = RestorePoint::find(&backup.store(), RestoreSelector::Newest, None).unwrap();
+        let (tree, _) = restored_tree::load(&backup.store(), &point).unwrap();
+        assert_eq!((point.history, tree.tree_digest()), (2, server.digest()));
+    }
+}
+
+#[test]
+fn a_history_that_meets_a_gap_in_its_first_poll_is_restorable() {
+    let rng = SeededRng(Cell::new(1));
+    let server = Server::start(SimDisk::default(), &rng);
+    server.write_some(5);
+    server.save();
+    server.disk.remove(&data().join("version-2/snapshot.0")).unwrap();
+    server.write_some(5);
+    let before_gap = server.last();
+    let mut backup = Backup::new(None);
+    backup.poll(&server, false);
+    server.apply(before_gap.next());
+    server.store_leaders_snapshot(true);
+    // After a damaged history, the next one begins with the oldest snapshot.
+    backup.disk.flip_bit(Path::new("/backup/manifest.1"), 30, 1);
+    backup.shipper = None;
+    backup.poll(&server, false);
+    backup.check(&server, 2, before_gap);
+    backup.check(&server, 3, server.last());
+}
+
+#[test]
+fn a_later_mark_does_not_make_a_snapshot_of_cut_transactions_usable() {
+    let rng = SeededRng(Cell::new(1));
+    let server = server_with_gap(&rng);
+    let cut = server.last();
+    // These are the files that Java leaves after TRUNC.
+    server.store_leaders_snapshot(true);
+    server.begin_epoch();
+    server.apply(server.last().next());
+    server.store_leaders_snapshot(true);
+    let shipper = Shipper::new(server.source(), Backup::new(None).store(), None);
+    assert!(shipper.position_after(cut).unwrap().is_none());
+    assert!(shipper.position_after(server.last()).unwrap().is_some());
 }
