@@ -9,8 +9,10 @@ use crate::common::split_mix::SplitMix64;
 
 /// Each value of each dimension occurs. The long cases come first, so that none runs alone at the end.
 pub const DEFAULT: &[&str] = &[
-    "empty-disk:follower:3s+cut-quorum-port:leader:8s,before=down",
-    "empty-log-disk:follower:3s+cut-quorum-port:leader:8s,before=down",
+    // Without the delay, chance decides whether the leader sees its follower's connection close. If it
+    // does not, two Java voters may elect each other and lose writes, in the control or in the mixed run.
+    "empty-disk:follower:3s+cut-quorum-port:leader:8s@0.5s,before=down",
+    "empty-log-disk:follower:3s+cut-quorum-port:leader:8s@0.5s,before=down",
     "stuck-disk:leader:30s,before=down",
     // The manual names these two as worse than with Java.
     "pause:leader:3s+cut:follower:30s,voters=5",
