@@ -188,3 +188,22 @@ fn one_run_that_loses_writes_fails_the_command_and_keeps_its_logs() {
     let log = fs::read_to_string(format!("{}/1/log", right["kept_logs"][0].as_str().unwrap()));
     assert!(log.unwrap().contains("New election"));
 }
+
+/// The cut hides the follower's end, so the only server with all writes leads on beyond `syncLimit`.
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn a_voter_without_logs_waits_for_a_leader_that_has_not_noticed() {
+    if !has_namespaces() {
+        return;
+    }
+    let mut command = faults("--only right --set syncLimit=2");
+    // The leader checks its quorum once in each tick.
+    for start in ["0s", "0.7s", "1.4s"] {
+        let cut = format!("cut-quorum-port:leader:8s@{start}");
+        command.arg(format!("--case={cut}+empty-log-disk:follower:0s@{start},before=down"));
+    }
+    let report = report(&mut command, 0);
+    for case in 0..3 {
+        assert_eq!(report["cases"][case]["right"]["runs"][0]["measures"]["lost_writes"], 0);
+    }
+}

@@ -179,7 +179,7 @@ impl Voter {
     pub fn receive(&mut self, from: usize, message: Message, out: &mut Outbox) {
         let (membership, vote) = (self.membership(), Vote { version: 2, ..message.vote });
         if self.remembers_histories() {
-            self.known.hear(membership, sid(from), &vote, NOW);
+            self.known.hear(membership, sid(from), &vote, NOW, 0);
         }
         let clock = self.core.rounds().logical_clock();
         let proposal = self.core.rounds().proposal();

@@ -12,6 +12,10 @@ use crate::common::millis::ElapsedMs;
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::zab::{Candidate, Membership, ServerState, Vote};
 
+/// A leader that has lost its followers unnoticed ends its role up to a tick after `syncLimit`, and can
+/// vote only then. So it is awaited for so many ticks more.
+const LEADER_EXTRA_TICKS: i64 = 2;
+
 /// The end of a history. The start of an epoch counts, although no log has it.
 pub fn history_end(current_epoch: Epoch, last_zxid: Zxid) -> Zxid {
     last_zxid.max(Zxid::new(current_epoch, 0))
@@ -31,6 +35,8 @@ enum LastNews {
     /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history; the
     /// time is then that of the first such vote in a row.
     Voted(Option<Candidate>, ElapsedMs),
+    /// It still answers as the leader. Its `syncLimit` counts from this time.
+    Leads(ElapsedMs),
     /// It has stopped, or it can never lead.
     CannotWin,
     /// It refuses connections and was never heard, so it may be loading its data.
@@ -60,6 +66,7 @@ impl KnownHistories {
         sender: ServerId,
         vote: &Vote,
         now_ms: ElapsedMs,
+        tick_ms: i64,
     ) {
         let (is_looking, has_candidate) =
             (vote.state == ServerState::Looking, membership.is_voter(vote.id));
@@ -72,15 +79,17 @@ impl KnownHistories {
         let cannot_win = is_looking
             && !has_candidate
             && (!config.is_voter(sender) || config.weight(sender) == 0);
-        // A voter whose disk hangs cannot end its role, and would renew the wait with each answer.
-        let since_ms = match self.news.get(&sender) {
-            Some(LastNews::Voted(None, first_ms)) if bound.is_none() => *first_ms,
-            _ => now_ms,
+        let is_leading = vote.state == ServerState::Leading;
+        let news = match self.news.get(&sender).copied() {
+            _ if cannot_win => LastNews::CannotWin,
+            _ if bound.is_some() => LastNews::Voted(bound, now_ms),
+            // A voter whose disk hangs cannot end its role, and would renew the wait with each answer.
+            Some(first @ LastNews::Leads(_)) => first,
+            _ if is_leading => LastNews::Leads(now_ms + LEADER_EXTRA_TICKS * tick_ms),
+            Some(first @ LastNews::Voted(None, _)) => first,
+            _ => LastNews::Voted(None, now_ms),
         };
-        self.note(
-            sender,
-            if cannot_win { LastNews::CannotWin } else { LastNews::Voted(bound, since_ms) },
-        );
+        self.note(sender, news);
         if !has_candidate {
             return;
         }
@@ -116,6 +125,7 @@ impl KnownHistories {
                 Some(LastNews::Voted(bound, at_ms)) if at_ms > silent_since_ms => {
                     Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
                 }
+                Some(LastNews::Leads(at_ms)) if at_ms > silent_since_ms => Some(Zxid(i64::MAX)),
                 _ => None,
             };
             let shown = self.shown.get(&sid).copied();
@@ -152,7 +162,7 @@ impl fmt::Display for VoterHistory {
             write!(
                 f,
                 "server {sid} may have more than the candidate. The wait ends when that server votes, \
-                 or after syncLimit"
+                 or after about syncLimit"
             )
         }
     }
@@ -165,6 +175,7 @@ mod tests {
     use crate::zab::testing::voters;
 
     const ANY: i64 = i64::MAX;
+    const TICK_MS: i64 = 3;
 
     fn membership() -> Membership {
         Membership::new(ServerId(1), voters(&[1, 2, 3], Zxid(0)))
@@ -176,7 +187,7 @@ mod tests {
         known.look(ElapsedMs(10));
         for (sender, state, (id, zxid)) in votes.iter().copied() {
             let vote = Vote { state, ..Vote::looking(ServerId(id), Zxid(zxid), 1, Epoch(0)) };
-            known.hear(&membership(), ServerId(sender), &vote, ElapsedMs(20));
+            known.hear(&membership(), ServerId(sender), &vote, ElapsedMs(20), TICK_MS);
         }
         known
     }
@@ -208,7 +219,7 @@ mod tests {
 
     #[test]
     fn a_vote_with_a_role_or_without_a_candidate_sets_no_bound() {
-        for vote in [(2, Following, (1, 4)), (2, Leading, (2, 0)), (2, Looking, (9, 4))] {
+        for vote in [(2, Following, (1, 4)), (2, Looking, (9, 4))] {
             assert_eq!(
                 (ends(&after(&[vote]), 19), ends(&after(&[vote]), 20)),
                 (vec![(2, ANY)], vec![])
@@ -222,9 +233,18 @@ mod tests {
     fn answers_without_a_history_do_not_renew_the_wait() {
         let mut known = after(&[(2, Following, (1, 4))]);
         let vote = Vote { state: Following, ..Vote::looking(ServerId(1), Zxid(4), 1, Epoch(0)) };
-        known.hear(&membership(), ServerId(2), &vote, ElapsedMs(30));
+        known.hear(&membership(), ServerId(2), &vote, ElapsedMs(30), TICK_MS);
         assert_eq!(ends(&known, 19), [(2, ANY)]);
         assert_eq!(ends(&known, 20), []);
+    }
+
+    #[test]
+    fn a_leader_is_awaited_until_it_must_have_noticed_the_loss_of_its_quorum() {
+        let mut known = after(&[(2, Following, (1, 0)), (2, Leading, (2, 0))]);
+        let vote = Vote { state: Leading, ..Vote::looking(ServerId(2), Zxid(0), 1, Epoch(0)) };
+        known.hear(&membership(), ServerId(2), &vote, ElapsedMs(30), TICK_MS);
+        assert_eq!(ends(&known, 25), [(2, ANY)]);
+        assert_eq!(ends(&known, 26), []);
     }
 
     #[test]

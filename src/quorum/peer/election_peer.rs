@@ -95,11 +95,12 @@ impl ElectionPeer for QuorumPeer {
         let membership = QuorumPeer::membership(self);
         // Its election may have yet to begin, and will count this vote.
         let is_looking = self.state().server_state() == ServerState::Looking;
+        let tick_ms = i64::from(self.tick_time_ms());
         let mut known = self.known_histories.lock();
         if is_looking {
             known.look(report.at_ms);
         }
-        known.hear(&membership, sid, &report.vote, report.at_ms);
+        known.hear(&membership, sid, &report.vote, report.at_ms, tick_ms);
     }
 
     fn report_stopped(&self, sid: ServerId) {
