@@ -62,10 +62,15 @@ fn javas_voters_take_over_from_a_leader_whose_disk_hangs() {
     let pid = cluster.node(3).pid().unwrap();
     let disk = Tracer::inject(pid, "fsync,fdatasync:delay_enter=600000000");
     create(&mut cluster.client(1), "/before", b"");
+    // Such an answer misleads a voter only while the other one still follows, which is a race.
+    let answer = "my state:LOOKING; n.sid:3, n.state:LEADING";
+    let count_answers = || [1, 2].map(|id| cluster.node(id).log().matches(answer).count());
+    let answers_before = count_answers();
     // The command waits for the old leader to follow, which needs its disk.
     Outcome::of(&mut cluster.command(&[3], "--timeout 5"));
     cluster.await_leader(&[1, 2]);
     retry(&cluster, &[1, 2], |client| client.set("/before", Some(b"after"), -1));
+    assert_eq!(count_answers(), answers_before);
     drop(disk);
     cluster.await_serving(&[1, 2, 3]);
     stop_and_compare(&mut cluster);
