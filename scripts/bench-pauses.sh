@@ -18,8 +18,8 @@ Usage: scripts/bench-pauses.sh [OPTION]...
   --json FILE       write all figures, with the longest wait of each second
   --svg FILE        plot these waits for the rows one and three
 
-In two rows, 100 sessions send 3,000 requests a second, half of them writes. That is a snapshot about
-every 50 s. A latency counts from when the request was due.
+In two rows, 100 sessions send 3,000 requests a second, half of them writes. Java then takes a snapshot
+about every 50 s, and zabkeeper far fewer. A latency counts from when the request was due.
   one            One server.
   three          Three servers. After a third of the time, a follower restarts with an empty disk. After
                  two thirds, and once that follower is back, the leader is killed and started again.
