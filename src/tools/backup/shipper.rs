@@ -6,7 +6,7 @@
 
 use std::path::PathBuf;
 
-use super::error::{BackupError, is_damage};
+use super::error::{BackupError, is_damage, is_gone};
 use super::expiry;
 use super::manifest::{Snapshot, SourceLogPosition};
 use super::open_history::OpenHistory;
@@ -40,6 +40,8 @@ pub(super) struct Shipper {
     log_state: SourceLogState,
     /// An incomplete snapshot, and its length then.
     refused: Option<(PathBuf, u64)>,
+    /// The newest snapshot that was reported as unreadable, so that not each poll reports it.
+    reported_unreadable: Option<Zxid>,
     /// The number of polls to skip, because there was nothing to begin a history with.
     pause: u32,
     /// The length of the next such pause.
@@ -89,6 +91,7 @@ impl Shipper {
             history: None,
             log_state: SourceLogState::Unknown,
             refused: None,
+            reported_unreadable: None,
             pause: 0,
             next_pause: 1,
             given_up: None,
@@ -217,7 +220,7 @@ impl Shipper {
         }
         // The next snapshot may need the space.
         self.expire(now_ms)?;
-        if let Some(snapshot) = self.ship_snapshot()?
+        if let Some(snapshot) = self.ship_snapshot(poll)?
             && let Some(history) = &mut self.history
         {
             history.manifest.snapshots.push(snapshot);
@@ -351,7 +354,7 @@ impl Shipper {
                 other => other?,
             };
             let Some(mark) = place else { continue };
-            let Some(base) = self.copy_snapshot(&file, number)? else { continue };
+            let Some(base) = self.copy_snapshot(&file, number, poll)? else { continue };
             poll.notes.push(format!("History {number} begins with {}", base.name));
             self.history = Some(OpenHistory::begin(&self.store, number, (base, mark))?);
             self.log_state = SourceLogState::Continues;
@@ -468,7 +471,7 @@ impl Shipper {
     /// Copies the newest snapshot, once the log after the last one has grown to the length of that.
     /// So snapshots never cost more than the log, and a restore never reads much more log than
     /// snapshot.
-    fn ship_snapshot(&mut self) -> Result<Option<Snapshot>, BackupError> {
+    fn ship_snapshot(&mut self, poll: &mut PollReport) -> Result<Option<Snapshot>, BackupError> {
         let Some(history) = &self.history else { return Ok(None) };
         let Some(newest) = history.manifest.snapshots.last() else { return Ok(None) };
         let later = history.manifest.segments.iter().filter(|part| part.last > newest.zxid);
@@ -479,7 +482,7 @@ impl Shipper {
         for file in self.source.snapshots()?.iter().rev().take_while(|file| file.zxid > newest) {
             // Java leaves snapshots in place whose transactions it has cut off.
             if self.history.as_ref().is_some_and(|history| history.manifest.contains(file.zxid))
-                && let Some(snapshot) = self.copy_snapshot(file, number)?
+                && let Some(snapshot) = self.copy_snapshot(file, number, poll)?
             {
                 return Ok(Some(snapshot));
             }
@@ -492,9 +495,20 @@ impl Shipper {
         &mut self,
         file: &ZxidFile,
         number: u32,
+        poll: &mut PollReport,
     ) -> Result<Option<Snapshot>, BackupError> {
-        let Ok(bytes) = self.source.disk.open(&file.path).and_then(|file| file.size()) else {
-            return Ok(None); // It was purged.
+        let bytes = match self.source.snapshot_bytes(file) {
+            Ok(bytes) => bytes,
+            // The snapshot was purged.
+            Err(BackupError::Files(error)) if is_gone(&error) => return Ok(None),
+            Err(error) => {
+                if self.reported_unreadable < Some(file.zxid) {
+                    self.reported_unreadable = Some(file.zxid);
+                    poll.notes
+                        .push(format!("A snapshot is left out until it can be read: {error}"));
+                }
+                return Ok(None);
+            }
         };
         let id = Some((file.path.clone(), bytes));
         if self.refused == id {

@@ -49,6 +49,13 @@ impl SourceDirectories {
         is_valid.unwrap_or_else(|error| !is_gone(&error))
     }
 
+    /// The size of a snapshot. Fails if it cannot be read.
+    pub(super) fn snapshot_bytes(&self, snapshot: &ZxidFile) -> Result<u64, BackupError> {
+        is_valid_snapshot(self.disk.as_ref(), &snapshot.path)?;
+        let file = self.disk.open(&snapshot.path).map_err(at("open", &snapshot.path))?;
+        file.size().map_err(at("stat", &snapshot.path))
+    }
+
     /// The accepted epoch; 0 if there is none, as for a standalone server.
     pub(super) fn epoch(&self) -> Epoch {
         let bytes = read_file(self.disk.as_ref(), &self.snap_dir.join(ACCEPTED_EPOCH_FILE));

@@ -57,6 +57,17 @@ fn a_backup_without_any_log_names_the_option_for_the_log_directory() {
 }
 
 #[test]
+fn a_backup_names_an_unreadable_snapshot_and_begins_with_an_older_one() {
+    let dir = directory(&[1, 2, 3]);
+    let data = dir.path().to_str().unwrap();
+    // Not even root can open a link to itself.
+    std::os::unix::fs::symlink("snapshot.2", format!("{data}/version-2/snapshot.2")).unwrap();
+    let notes = notes(&["backup", "--data-dir", data, "--to", &format!("{data}/backup")]);
+    assert!(notes.contains("snapshot.2: open: Too many levels of symbolic links"), "{notes}");
+    assert!(notes.contains("begins with snapshot.0"), "{notes}");
+}
+
+#[test]
 fn a_backup_from_the_oldest_state_finds_what_a_leader_has_replaced() {
     let (old, dir) = (directory(&[1, 2, 3]), TempDir::new().unwrap());
     let data = dir.path().to_str().unwrap();
