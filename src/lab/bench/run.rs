@@ -279,16 +279,19 @@ fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with idle sessions"));
     ensure!(load.count.is_none(), ArgumentError("--count does not go with idle sessions"));
     let servers = load.security.servers(&load.servers)?;
+    // The nodes come first, because open sessions would expire while many are created.
+    let setup = match args.watches {
+        0 => None,
+        watches => Some(create_watched_nodes(load, &servers, watches)?),
+    };
     let before = Usage::of_all(&load.server_pid)?;
     let machine_before = machine_available_kb();
     let began = std::time::Instant::now();
     let mut sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
     let opening = began.elapsed().as_secs_f64();
     let machine_after = machine_available_kb();
-    let watched = match args.watches {
-        0 => None,
-        watches => Some(watch_all(load, &servers, watches, &mut sessions)?),
-    };
+    let watched =
+        setup.map(|setup| watch_all(load, setup, args.watches, &mut sessions)).transpose()?;
     let granted_ms = sessions.iter().map(|session| session.timeout_ms).min().unwrap_or(1);
     let interval_ms =
         args.ping_interval.unwrap_or_else(|| u64::try_from(granted_ms / 3).unwrap_or(1).max(1));
@@ -330,15 +333,23 @@ struct Watched {
     seconds: f64,
 }
 
-fn watch_all(
+fn create_watched_nodes(
     load: &LoadArgs,
     servers: &[Endpoint],
+    count: u32,
+) -> anyhow::Result<Setup> {
+    let setup = Setup::new(servers, load.session_timeout, &load.root, "idle")?;
+    setup.create_nodes(count.into(), load.size as usize)?;
+    setup::catch_up(servers, load.session_timeout)?;
+    Ok(setup)
+}
+
+fn watch_all(
+    load: &LoadArgs,
+    setup: Setup,
     watches: u32,
     sessions: &mut [OpenSession],
 ) -> anyhow::Result<Watched> {
-    let setup = Setup::new(servers, load.session_timeout, &load.root, "idle")?;
-    setup.create_nodes(watches.into(), load.size as usize)?;
-    setup::catch_up(servers, load.session_timeout)?;
     let before = Usage::of_all(&load.server_pid)?;
     let began = std::time::Instant::now();
     let paths: Vec<String> =
