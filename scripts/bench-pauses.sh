@@ -18,8 +18,9 @@ Usage: scripts/bench-pauses.sh [OPTION]...
   --json FILE       write all figures, with the longest wait of each second
   --svg FILE        plot these waits for the rows one and three
 
-In two rows, 100 sessions send 3,000 requests a second, half of them writes. Java then takes a snapshot
-about every 50 s, and zabkeeper far fewer. A latency counts from when the request was due.
+In two rows, 100 sessions send 3,000 requests a second, half of them writes. Each server then takes a
+snapshot about every 50 s, because snapCount is set to 100000. A latency counts from when the request
+was due.
   one            One server.
   three          Three servers. After a third of the time, a follower restarts with an empty disk. After
                  two thirds, and once that follower is back, the leader is killed and started again.
@@ -45,8 +46,8 @@ rows_all=(one three "${actions[@]}")
 rows=${rows_all[*]} pairs=1 parent=${TMPDIR:-/tmp} only='' json='' svg=''
 duration=180 action_seconds=8 rate=3000 nodes=1500000 ephemerals=50000 watches=500000
 heap_options='-Xms4g -Xmx4g -XX:+AlwaysPreTouch'
-# The session with the watches sends no ping while its znodes are created.
-watcher_timeout_ms=600000
+# This is Java's default. Unless it is set, zabkeeper waits for more log before a snapshot of a large tree.
+snapshot_setting=snapCount=100000
 
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
@@ -167,8 +168,7 @@ is_watcher_done() { has_watches || ! kill -0 "$1"; }
 list_watches() { send_word wchc && send_word wchp; }
 
 measure_watches() {
-    "$bin" bench idle --servers "$servers" --sessions 1 --watches "$watches" --duration 3600 \
-        --session-timeout "$watcher_timeout_ms" >/dev/null &
+    "$bin" bench idle --servers "$servers" --sessions 1 --watches "$watches" --duration 3600 >/dev/null &
     local watcher=$!
     await 'setting the watches' is_watcher_done "$watcher"
     has_watches || die "the client with the watches has failed"
@@ -177,7 +177,7 @@ measure_watches() {
 }
 
 measure_one() {
-    start_server "$kind" "$work/one" 4g '4lw.commands.whitelist=*' "maxSessionTimeout=$watcher_timeout_ms"
+    start_server "$kind" "$work/one" 4g '4lw.commands.whitelist=*' "$snapshot_setting"
     first_read "$work/one"
     fill_and_warm_up
     if wants one; then
@@ -196,7 +196,8 @@ measure_one() {
 
 measure_three() {
     local leader emptied other
-    start_servers "$kind" "$work/three" 3
+    cluster=$work/three
+    start_cluster "$kind" 3 --conf "$snapshot_setting"
     fill_and_warm_up
     leader=$(with_role leader)
     emptied=$(with_role follower)
