@@ -114,16 +114,16 @@ fn creates(
     requests: impl Fn(&str) -> (Template, Template),
 ) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(&servers, load.session_timeout, &load.root, workload)?;
-    setup.create_dirs((0..load.sessions).map(parent_name))?;
-    let mut report = drive(workload, load, &servers, monitoring(load), |index| {
-        let (create, template) = requests(&format!("{}/{}", setup.dir(), parent_name(index)));
-        let deletes = retain.map(|count| Deletes { template, retained: count.into(), next: 0 });
-        RequestSource { deletes, ..RequestSource::new(Arc::new(create), Numbers::Rising(0)) }
-    })?;
-    report.parameters.push(("retain", json!(retain)));
-    clean(load, &setup)?;
-    Ok(report)
+    with_setup(load, &servers, workload, |setup| {
+        setup.create_dirs((0..load.sessions).map(parent_name))?;
+        let mut report = drive(workload, load, &servers, monitoring(load), |index| {
+            let (create, template) = requests(&format!("{}/{}", setup.dir(), parent_name(index)));
+            let deletes = retain.map(|count| Deletes { template, retained: count.into(), next: 0 });
+            RequestSource { deletes, ..RequestSource::new(Arc::new(create), Numbers::Rising(0)) }
+        })?;
+        report.parameters.push(("retain", json!(retain)));
+        Ok(report)
+    })
 }
 
 /// A load on `--nodes` nodes of one parent.
@@ -133,12 +133,11 @@ fn nodes(
     requests: impl Fn(&str) -> Requests,
 ) -> anyhow::Result<Report> {
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(&servers, load.session_timeout, &load.root, workload)?;
-    setup.create_nodes(u64::from(load.nodes), load.size as usize)?;
-    let source = at_random(load, requests(setup.dir()));
-    let report = drive(workload, load, &servers, monitoring(load), source)?;
-    clean(load, &setup)?;
-    Ok(report)
+    with_setup(load, &servers, workload, |setup| {
+        setup.create_nodes(u64::from(load.nodes), load.size as usize)?;
+        let source = at_random(load, requests(setup.dir()));
+        drive(workload, load, &servers, monitoring(load), source)
+    })
 }
 
 fn at_random(load: &LoadArgs, (template, mixture): Requests) -> impl Fn(u32) -> RequestSource {
@@ -180,15 +179,15 @@ fn multi(args: &MultiArgs) -> anyhow::Result<Report> {
 fn children(args: &ChildrenArgs) -> anyhow::Result<Report> {
     let load = &args.load;
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(&servers, load.session_timeout, &load.root, "children")?;
-    setup.create_nodes(u64::from(args.names), 0)?;
-    let template = Arc::new(Template::children(setup.dir()));
-    let mut report = drive("children", load, &servers, monitoring(load), |_| {
-        RequestSource::new(Arc::clone(&template), Numbers::Rising(0))
-    })?;
-    report.parameters.push(("names", json!(args.names)));
-    clean(load, &setup)?;
-    Ok(report)
+    with_setup(load, &servers, "children", |setup| {
+        setup.create_nodes(u64::from(args.names), 0)?;
+        let template = Arc::new(Template::children(setup.dir()));
+        let mut report = drive("children", load, &servers, monitoring(load), |_| {
+            RequestSource::new(Arc::clone(&template), Numbers::Rising(0))
+        })?;
+        report.parameters.push(("names", json!(args.names)));
+        Ok(report)
+    })
 }
 
 /// Opens the sessions, distributes them over the threads, and runs.
@@ -238,11 +237,10 @@ fn watch(args: &WatchArgs) -> anyhow::Result<Report> {
     let load = &args.load;
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with watches"));
     let servers = load.security.servers(&load.servers)?;
-    let setup = Setup::new(&servers, load.session_timeout, &load.root, "watch")?;
-    setup.create_nodes(1, load.size as usize)?;
-    let report = watch_node(args, &servers, node_path(setup.dir(), 0), monitoring(load))?;
-    clean(load, &setup)?;
-    Ok(report)
+    with_setup(load, &servers, "watch", |setup| {
+        setup.create_nodes(1, load.size as usize)?;
+        watch_node(args, &servers, node_path(setup.dir(), 0), monitoring(load))
+    })
 }
 
 fn watch_node(
@@ -279,15 +277,29 @@ fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with idle sessions"));
     ensure!(load.count.is_none(), ArgumentError("--count does not go with idle sessions"));
     let servers = load.security.servers(&load.servers)?;
-    // The nodes come first, because open sessions would expire while many are created.
-    let setup = match args.watches {
-        0 => None,
-        watches => Some(create_watched_nodes(load, &servers, watches)?),
-    };
     let before = Usage::of_all(&load.server_pid)?;
+    if args.watches == 0 {
+        return measure_idle(args, &servers, before, None);
+    }
+    with_setup(load, &servers, "idle", |setup| {
+        // The nodes come first, because open sessions would expire while many are created.
+        setup.create_nodes(args.watches.into(), load.size as usize)?;
+        setup::catch_up(&servers, load.session_timeout)?;
+        measure_idle(args, &servers, before, Some(setup))
+    })
+}
+
+/// `before` is the servers' usage at the start, and `setup` has the nodes to watch.
+fn measure_idle(
+    args: &IdleArgs,
+    servers: &[Endpoint],
+    before: Option<Usage>,
+    setup: Option<&Setup>,
+) -> anyhow::Result<Report> {
+    let load = &args.load;
     let machine_before = machine_available_kb();
     let began = std::time::Instant::now();
-    let mut sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
+    let mut sessions = open_sessions(servers, load.sessions as usize, load.session_timeout)?;
     let opening = began.elapsed().as_secs_f64();
     let machine_after = machine_available_kb();
     let watched =
@@ -319,34 +331,21 @@ fn idle(args: &IdleArgs) -> anyhow::Result<Report> {
             let grown = after.rss_kb as f64 - before.rss_kb as f64;
             report.extras.push(("server_rss_mb_of_watches", grown / 1024.0));
         }
-        clean(load, &watched.setup)?;
     }
     Ok(report)
 }
 
-/// The nodes that all sessions watch.
+/// The figures of setting the watches.
 struct Watched {
-    setup: Setup,
     /// The server's usage before the first watch.
     before: Option<Usage>,
     /// The time of setting the watches.
     seconds: f64,
 }
 
-fn create_watched_nodes(
-    load: &LoadArgs,
-    servers: &[Endpoint],
-    count: u32,
-) -> anyhow::Result<Setup> {
-    let setup = Setup::new(servers, load.session_timeout, &load.root, "idle")?;
-    setup.create_nodes(count.into(), load.size as usize)?;
-    setup::catch_up(servers, load.session_timeout)?;
-    Ok(setup)
-}
-
 fn watch_all(
     load: &LoadArgs,
-    setup: Setup,
+    setup: &Setup,
     watches: u32,
     sessions: &mut [OpenSession],
 ) -> anyhow::Result<Watched> {
@@ -355,7 +354,7 @@ fn watch_all(
     let paths: Vec<String> =
         (0..watches.into()).map(|number| node_path(setup.dir(), number)).collect();
     set_watches(sessions, &paths)?;
-    Ok(Watched { setup, before, seconds: began.elapsed().as_secs_f64() })
+    Ok(Watched { before, seconds: began.elapsed().as_secs_f64() })
 }
 
 fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
@@ -481,8 +480,22 @@ fn monitoring(load: &LoadArgs) -> Monitoring {
     Monitoring { live: load.live, pids: load.server_pid.clone() }
 }
 
-fn clean(load: &LoadArgs, setup: &Setup) -> anyhow::Result<()> {
-    if load.keep { Ok(()) } else { setup.remove() }
+/// Runs a workload in a new directory. Without `--keep` it removes the directory, also after a failure.
+fn with_setup(
+    load: &LoadArgs,
+    servers: &[Endpoint],
+    workload: &str,
+    run: impl FnOnce(&Setup) -> anyhow::Result<Report>,
+) -> anyhow::Result<Report> {
+    let setup = Setup::new(servers, load.session_timeout, &load.root, workload)?;
+    let result = run(&setup);
+    if !load.keep
+        && let Err(removal_error) = setup.remove()
+    {
+        let first_error = result.err().unwrap_or(removal_error);
+        return Err(first_error.context(format!("the znodes below {} are left", setup.dir())));
+    }
+    result
 }
 
 /// The parent of the nodes that session `index` creates.

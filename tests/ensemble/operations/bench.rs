@@ -56,6 +56,24 @@ fn retained_creates_keep_the_tree_at_its_size() {
 }
 
 #[test]
+fn a_load_that_cannot_open_its_sessions_removes_its_znodes() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]));
+    start_with_leader_3(&mut cluster);
+    let server = cluster.node(1).addr().to_string();
+    for workload in ["idle --watches 5", "get --nodes 5", "create", "children --names 5", "watch"] {
+        let line = format!("bench {workload} --sessions 30 --root /run --servers {server}");
+        let output = Command::new("prlimit")
+            .args(["--nofile=20", env!("CARGO_BIN_EXE_zabkeeper")])
+            .args(line.split(' '))
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        let left = cluster.node(1).session().children("/run", false).unwrap();
+        assert!(left.is_empty(), "{left:?}: {output:?}");
+    }
+}
+
+#[test]
 fn an_interrupted_run_lets_the_paused_leader_continue() {
     // The others wait for their leader longer than this test takes.
     let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]).tick(10_000));
