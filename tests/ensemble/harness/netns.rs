@@ -168,6 +168,16 @@ impl Hosts {
         !ss.output().unwrap().stdout.is_empty()
     }
 
+    /// Whether the kernel of `to` has acknowledged all that `from` has sent to it.
+    pub fn has_delivered(&self, from: usize, to: usize) -> bool {
+        let arguments = ["-Hnt", "state", "established", "dst", &peer_ip(to).to_string()];
+        let output = self.host(from).enter(Command::new("ss").args(arguments)).output().unwrap();
+        let connections = String::from_utf8(output.stdout).unwrap();
+        assert!(!connections.is_empty(), "{from} has no connection to {to}");
+        // The second column is the send queue.
+        connections.lines().all(|line| line.split_whitespace().nth(1) == Some("0"))
+    }
+
     /// Gives a host another address for other servers.
     pub fn add_address(&self, id: usize, address: Ipv4Addr) {
         ip(&format!("-n n{id} addr add {address}/24 dev eth0"));

@@ -112,8 +112,9 @@ fn check_abandoned_reconnection(voters: [Target; 3], failover: &str) {
     create(&mut move_to(&cluster, 1, &old), "/newer", b"");
     // So that the leader reads both packets at once.
     cluster.node(3).pause();
+    assert!(!cluster.hosts().has_delivered(2, 3));
     cluster.hosts().heal();
-    std::thread::sleep(Duration::from_millis(700));
+    cluster.await_that("both have arrived", || cluster.hosts().has_delivered(2, 3).then_some(()));
     cluster.node(3).resume();
     assert_was_not_written(&cluster, 2);
 }

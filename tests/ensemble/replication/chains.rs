@@ -2,8 +2,6 @@
 //! before replies, sessions that move and end. Every scenario runs on ensembles of zabkeeper, of
 //! Java and of both, and on each of their servers.
 
-use std::time::Duration;
-
 use zabkeeper::client::{ClientError, RawConnection, Reply, SessionEvent, ZooKeeper};
 use zabkeeper::jute::Jute;
 use zabkeeper::proto::messages::{
@@ -227,7 +225,6 @@ fn silent_sessions_expire_and_pinging_ones_do_not(cluster: &Cluster) {
     let (first, others) = pinging.split_first_mut().unwrap();
     cluster.await_that("the silent sessions have expired", || {
         others.iter_mut().for_each(|client| client.ping().unwrap());
-        std::thread::sleep(Duration::from_millis(100));
         let left = first.children("/", false).unwrap();
         (!left.iter().any(|name| name.starts_with("silent"))).then_some(())
     });
