@@ -489,13 +489,21 @@ fn with_setup(
 ) -> anyhow::Result<Report> {
     let setup = Setup::new(servers, load.session_timeout, &load.root, workload)?;
     let result = run(&setup);
-    if !load.keep
-        && let Err(removal_error) = setup.remove()
-    {
-        let first_error = result.err().unwrap_or(removal_error);
-        return Err(first_error.context(format!("the znodes below {} are left", setup.dir())));
+    if load.keep {
+        return result;
     }
-    result
+    let mut removal = setup.remove();
+    if result.is_err() && removal.is_err() {
+        // Java counts the connections that were just closed towards `maxClientCnxns` for a moment.
+        std::thread::sleep(Duration::from_secs(1));
+        removal = setup.remove();
+    }
+    let Err(removal_error) = removal else { return result };
+    let left = format!("the znodes below {} are left", setup.dir());
+    match result {
+        Ok(_) => Err(removal_error.context(left)),
+        Err(error) => Err(error.context(format!("{left} ({removal_error:#}) after a failure"))),
+    }
 }
 
 /// The parent of the nodes that session `index` creates.
