@@ -18,9 +18,10 @@ use super::probe::{Probe, active};
 use super::quoting::java_tool_options;
 use super::status::Status;
 use super::trace_files::mark;
-use super::{credentials, lifecycle, network, process, relay, relay_control, trace};
+use super::{credentials, lifecycle, network, relay, relay_control, trace};
 use crate::common::config::client_options::OF_AN_ENSEMBLE;
 use crate::common::os::console;
+use crate::ensemble::detached::{detach, own_binary};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -108,7 +109,7 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             set_partition(dir, &healed, wait.timeout()).map(done)
         }),
         Command::Relay => relay::run(&relay_control::folder(dir)).map(done),
-        Command::Detach { program, arguments } => Err(process::detach(&program, &arguments)),
+        Command::Detach { program, arguments } => Err(detach(&program, &arguments).into()),
     }
 }
 
@@ -275,7 +276,7 @@ fn cli(dir: &Directory, arguments: &[String]) -> Result<ClusterError> {
             _ => "all nodes are stopped or paused".to_owned(),
         }));
     }
-    let binary = process::own_binary()?;
+    let binary = own_binary()?;
     let mut shell = std::process::Command::new(&binary);
     shell.args(["cli", "-server", &servers]).args(arguments);
     for variable in OF_AN_ENSEMBLE {

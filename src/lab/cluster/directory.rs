@@ -20,6 +20,7 @@ use super::conf::{self, Settings};
 use super::error::{ClusterError, Result, at, refused};
 use super::model::{Cluster, NodeId};
 use crate::common::text::text_file;
+use crate::ensemble::detached::DetachedMember;
 
 const TABLE: &str = "nodes.tsv";
 const DETAILS: &str = "cluster.json";
@@ -70,6 +71,10 @@ impl Directory {
     /// The folder of a node.
     pub(super) fn node(&self, id: NodeId) -> PathBuf {
         Path::new(&self.path).join(id.to_string())
+    }
+
+    pub(super) fn member(&self, id: NodeId) -> DetachedMember {
+        DetachedMember::in_dir(&self.node(id))
     }
 
     /// Waits until no other command changes the cluster. `None`: there is no directory.

@@ -33,6 +33,12 @@ impl ClusterError {
     }
 }
 
+impl From<anyhow::Error> for ClusterError {
+    fn from(error: anyhow::Error) -> ClusterError {
+        failed(format!("{error:#}"))
+    }
+}
+
 pub(super) fn refused(why: impl Display) -> ClusterError {
     ClusterError::Refused(why.to_string())
 }

@@ -9,7 +9,8 @@ use super::directory::{self, Directory};
 use super::error::{Result, at, refused};
 use super::java::{JavaServer, find_program, variable};
 use super::model::{Cluster, Kind, Node, NodeId};
-use super::{conf, credentials, network, ports, process, relay_control, trace_files};
+use super::{conf, credentials, network, ports, relay_control, trace_files};
+use crate::ensemble::detached::own_binary;
 use crate::ensemble::write_myid;
 
 /// A node that is ready to start.
@@ -96,7 +97,7 @@ fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Serve
         let has_own_address = cluster.has_relay && java.reads_hosts_file()?;
         return Ok((Server::Java(java), has_own_address));
     }
-    let own = process::own_binary()?;
+    let own = own_binary()?;
     let Some(name) = variable("ZABKEEPER_BIN") else {
         return Ok((Server::Zabkeeper(own), cluster.has_relay));
     };
@@ -137,12 +138,13 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
     }
     trace_files::mark(dir, format!("server {} starts", node.id));
     let conf = folder.join("zoo.cfg");
-    match server {
-        Server::Java(java) => process::spawn(&folder, &java.command(&conf, &flags)),
+    let member = dir.member(node.id);
+    Ok(match server {
+        Server::Java(java) => member.spawn(&java.command(&conf, &flags)),
         Server::Zabkeeper(binary) => {
-            process::spawn(&folder, Command::new(binary).arg("server").arg(conf).args(flags))
+            member.spawn(Command::new(binary).arg("server").arg(conf).args(flags))
         }
-    }
+    }?)
 }
 
 const TLS_ADDRESSES: &str = "tls-addresses";

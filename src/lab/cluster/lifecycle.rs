@@ -13,7 +13,7 @@ use super::model::{Cluster, NodeId};
 use super::plan::{self, NewCluster};
 use super::probe::Probe;
 use super::trace_files::mark;
-use super::{conf, ports, process, relay_control, roll};
+use super::{conf, ports, relay_control, roll};
 
 const TICK_MS: i32 = 2000;
 
@@ -74,8 +74,7 @@ pub(super) fn start(
     while started.is_err() && skipped.iter().any(|id| !is_running(dir, *id)) {
         let Some(lock) = dir.lock()? else { break };
         let ended = Vec::from_iter(skipped.extract_if(.., |id| !is_running(dir, *id)));
-        if ended.is_empty() || ended.iter().any(|id| process::was_ended_by_command(&dir.node(*id)))
-        {
+        if ended.is_empty() || ended.iter().any(|id| dir.member(*id).was_ended_by_command()) {
             break;
         }
         for id in ended {
@@ -177,7 +176,7 @@ pub(super) fn end(dir: &Directory, ids: &[NodeId], how: Signal, timeout: Duratio
         if how == Signal::TERM && is_running(dir, *id) {
             mark(dir, format!("server {id} is stopped"));
         }
-        process::end(&dir.node(*id), how, timeout)
+        Ok(dir.member(*id).end(how, timeout)?)
     }));
     results.into_iter().collect()
 }
@@ -192,7 +191,7 @@ pub(super) fn signal(dir: &Directory, ids: &[NodeId], signal: Signal) -> Result 
         _ => "killed",
     };
     running.iter().for_each(|id| mark(dir, format!("server {id} is {done}")));
-    running.iter().try_for_each(|id| process::signal(&dir.node(*id), signal))?;
+    running.iter().try_for_each(|id| dir.member(*id).signal(signal))?;
     down.first().map_or(Ok(()), |id| Err(failed(format!("node {id} does not run"))))
 }
 
@@ -213,7 +212,7 @@ pub(super) fn with_kinds(dir: &Directory, old: &Cluster, kinds: &Kinds) -> Resul
 }
 
 fn is_running(dir: &Directory, id: NodeId) -> bool {
-    process::find(&dir.node(id)).is_some()
+    dir.member(id).find().is_some()
 }
 
 fn write_files(dir: &Directory, new: &NewCluster, shape: &Shape) -> Result {

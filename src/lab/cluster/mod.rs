@@ -20,7 +20,6 @@ mod network;
 mod plan;
 mod ports;
 mod probe;
-mod process;
 mod quoting;
 mod reconfig;
 mod relay;
@@ -40,7 +39,6 @@ pub use java::JavaServer;
 pub(crate) use java::find_program;
 pub(crate) use model::Release;
 pub(crate) use network::{Route, hosts_file};
-pub(crate) use process::tail_of;
 pub(crate) use relay::Relay;
 
 /// The syntax, for completions.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::directory::Directory;
 use super::error::{Result, failed};
 use super::model::{Cluster, Node, NodeId, Release, Role};
-use super::{credentials, plan, process, relay_control};
+use super::{credentials, plan, relay_control};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::net::net_utils::HostPort;
 use crate::status::survey::Survey;
@@ -61,7 +61,7 @@ impl NodeState {
 
 /// The nodes that run and are not paused.
 pub(super) fn active(dir: &Directory, cluster: &Cluster) -> Vec<NodeId> {
-    let is_active = |id: &NodeId| process::find(&dir.node(*id)).is_some_and(|one| !one.is_paused);
+    let is_active = |id: &NodeId| dir.member(*id).find().is_some_and(|one| !one.is_paused);
     cluster.ids().into_iter().filter(is_active).collect()
 }
 
@@ -81,7 +81,7 @@ impl<'a> Probe<'a> {
     }
 
     pub(super) fn state(&self, node: &Node) -> NodeState {
-        let process = process::find(&self.dir.node(node.id));
+        let process = self.dir.member(node.id).find();
         let pid = process.map(|process| process.pid.as_raw_nonzero().get());
         let state = NodeState { id: node.id, pid, ..NodeState::default() };
         match process {
@@ -157,7 +157,7 @@ impl<'a> Probe<'a> {
             let nodes = cluster.nodes.iter().filter(|node| ids.contains(&node.id));
             let states: Vec<NodeState> = nodes.map(|node| self.state(node)).collect();
             if let Some(NodeState { id, .. }) = states.iter().find(|state| state.pid.is_none()) {
-                let log = process::log_tail(&self.dir.node(*id));
+                let log = self.dir.member(*id).log_tail();
                 return Err(failed(format!("node {id} has ended; {log}")));
             }
             if is_done(&states) {
@@ -166,7 +166,7 @@ impl<'a> Probe<'a> {
             if relay_control::is_needed(self.dir, cluster)
                 && relay_control::find(self.dir).is_none()
             {
-                let log = process::log_tail(&relay_control::folder(self.dir));
+                let log = relay_control::process(self.dir).log_tail();
                 return Err(failed(format!("the relay has ended; {log}")));
             }
             if Instant::now() >= deadline {

@@ -12,7 +12,7 @@ use super::directory::{self, Directory};
 use super::error::{Result, failed};
 use super::model::Cluster;
 use super::network;
-use super::process::{self, Process};
+use crate::ensemble::detached::{DetachedMember, Running, own_binary};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -21,13 +21,18 @@ pub(super) fn folder(dir: &Directory) -> PathBuf {
     dir.file("relay").into()
 }
 
-pub(super) fn find(dir: &Directory) -> Option<Process> {
-    process::find(&folder(dir))
+/// The relay is started and found as a member is.
+pub(super) fn process(dir: &Directory) -> DetachedMember {
+    DetachedMember::in_dir(&folder(dir))
+}
+
+pub(super) fn find(dir: &Directory) -> Option<Running> {
+    process(dir).find()
 }
 
 /// Whether nodes run that need the relay to reach each other.
 pub(super) fn is_needed(dir: &Directory, cluster: &Cluster) -> bool {
-    cluster.nodes.iter().any(|node| process::find(&dir.node(node.id)).is_some())
+    cluster.nodes.iter().any(|node| dir.member(node.id).find().is_some())
         && !network::routes(cluster).is_empty()
 }
 
@@ -42,18 +47,18 @@ pub(super) fn update(dir: &Directory, cluster: &Cluster) -> Result {
     directory::create_folder(&folder)?;
     directory::write(folder.join("routes"), &routes)?;
     match find(dir) {
-        Some(Process { is_paused: true, .. }) => process::signal(&folder, Signal::CONT)?,
+        Some(Running { is_paused: true, .. }) => process(dir).signal(Signal::CONT)?,
         Some(_) => {}
         None => {
             directory::remove(folder.join("applied"))?;
-            let mut relay = Command::new(process::own_binary()?);
-            process::spawn(&folder, relay.args(["cluster", "relay", "--dir", dir.path()]))?;
+            let mut relay = Command::new(own_binary()?);
+            process(dir).spawn(relay.args(["cluster", "relay", "--dir", dir.path()]))?;
         }
     }
     let deadline = Instant::now() + TIMEOUT;
     while !fs::read_to_string(folder.join("applied")).is_ok_and(|applied| applied == routes) {
         if find(dir).is_none() || Instant::now() >= deadline {
-            return Err(failed(format!("the relay does not work; {}", process::log_tail(&folder))));
+            return Err(failed(format!("the relay does not work; {}", process(dir).log_tail())));
         }
         sleep(POLL_INTERVAL);
     }
@@ -72,5 +77,8 @@ pub(super) fn reconcile(dir: &Directory, cluster: &Cluster) -> Result {
 }
 
 pub(super) fn end(dir: &Directory, cluster: &Cluster) -> Result {
-    if cluster.has_relay { process::end(&folder(dir), Signal::KILL, TIMEOUT) } else { Ok(()) }
+    if cluster.has_relay {
+        process(dir).end(Signal::KILL, TIMEOUT)?;
+    }
+    Ok(())
 }

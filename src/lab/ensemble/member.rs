@@ -1,7 +1,7 @@
 //! A server's directory, and the process that runs in it.
 
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -10,7 +10,9 @@ use rustix::process::Signal;
 
 use super::process::Process;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const LOG_TAIL_LINES: usize = 8;
+const LOG_TAIL_BYTES: u64 = 16 * 1024;
 
 /// A running or stopped server. Dropping it kills the process, and so does the end of this process.
 #[derive(Debug)]
@@ -46,11 +48,17 @@ impl Member {
 
     /// Runs `command` in the directory, and does not wait for it.
     pub fn spawn(&mut self, command: &mut Command) -> io::Result<()> {
-        let log = File::options().create(true).append(true).open(&self.log_path)?;
-        command.current_dir(&self.dir).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        self.redirect(command.current_dir(&self.dir))?;
         let spawn = if self.is_group { Process::spawn_group } else { Process::spawn };
         self.process = Some(spawn(command, self.owns_dir.then_some(&self.dir))?);
         Ok(())
+    }
+
+    /// Sends the output of `command` to the log, and returns that.
+    pub(super) fn redirect(&self, command: &mut Command) -> io::Result<File> {
+        let log = File::options().create(true).append(true).open(&self.log_path)?;
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
+        Ok(log)
     }
 
     /// The process id, until its end has been noticed.
@@ -117,6 +125,25 @@ impl Member {
     /// The server's output. It is empty before the first start.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&fs::read(&self.log_path).unwrap_or_default()).into_owned()
+    }
+
+    /// The last lines of that output, for a message.
+    pub fn log_tail(&self) -> String {
+        let path = &self.log_path;
+        let mut bytes = Vec::new();
+        let read = File::open(path).and_then(|mut log| {
+            log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(LOG_TAIL_BYTES)))?;
+            log.take(LOG_TAIL_BYTES).read_to_end(&mut bytes)
+        });
+        if let Err(error) = read {
+            return format!("{}: {error}", path.display());
+        }
+        let text = String::from_utf8_lossy(&bytes);
+        // The frames of Java's stack traces would push the message out.
+        let lines = text.lines().rev().filter(|line| !line.starts_with('\t'));
+        let mut lines: Vec<&str> = lines.take(LOG_TAIL_LINES).collect();
+        lines.reverse();
+        format!("the end of {}:\n{}", path.display(), lines.join("\n"))
     }
 }
 

@@ -1,8 +1,10 @@
 //! Forms an ensemble of real processes, for local clusters, comparisons and tests.
 //!
 //! An [`Ensemble`] lists the members with their addresses, and creates each one's files. A [`Member`]
-//! runs a command on these files, so it may be any release of either server.
+//! runs a command on these files, so it may be any release of either server. It ends with this
+//! process, unless it is `detached`.
 
+pub(crate) mod detached;
 mod member;
 mod peer;
 pub mod process;

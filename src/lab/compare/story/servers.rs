@@ -19,7 +19,7 @@ use super::rest::{MemberView, View};
 use super::setting::{SUPER_KEY, Setting};
 use super::traced_relay::TracedRelay;
 use crate::client::four_letter_word;
-use crate::cluster::{Release, Route, hosts_file, tail_of};
+use crate::cluster::{Release, Route, hosts_file};
 use crate::common::net::reserved_port::Port;
 use crate::common::os::watchdog::Watchdog;
 use crate::common::text::{properties, text_file};
@@ -352,7 +352,7 @@ impl Server {
         }
         if let Some(status) = self.member.ended() {
             self.state = if self.has_answered { State::Ended } else { State::Refused };
-            self.end_report = Some(format!("{status}; {}", tail_of(&self.member.log_path)));
+            self.end_report = Some(format!("{status}; {}", self.member.log_tail()));
             return None;
         }
         self.state = State::Silent;

@@ -10,7 +10,6 @@ use rustix::process::Signal;
 
 use super::removals::remove_files;
 use crate::client::four_letter_word;
-use crate::cluster::tail_of;
 use crate::compare::faults::case::{Case, Kind};
 use crate::compare::faults::settings::Settings;
 use crate::compare::launch::{Implementation, QUICK_START, Setup};
@@ -225,7 +224,7 @@ impl Members {
     pub(super) fn are_serving(&mut self) -> anyhow::Result<bool> {
         self.supervise()?;
         if let Some(member) = self.all.iter().find(|member| member.has_crashed) {
-            bail!("member {} has ended; {}", member.host.id, tail_of(&member.server.log_path));
+            bail!("member {} has ended; {}", member.host.id, member.server.log_tail());
         }
         Ok(self.all.iter().all(|member| member.is_down || member.mode().is_some()))
     }
