@@ -159,6 +159,10 @@ pub trait LogFile: Send {
     fn is_deleted(&self) -> bool {
         false
     }
+    /// Where the file is now. `None` if it is deleted, or the system does not tell.
+    fn present_path(&self) -> Option<PathBuf> {
+        None
+    }
     /// `None` if the file system reports another one each time, as some in user space do.
     fn id(&self) -> Option<FileId> {
         None

@@ -25,7 +25,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{self, IoSlice, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{Ordering, compiler_fence};
 
 use memmap2::{MmapMut, MmapOptions};
@@ -37,7 +37,7 @@ use super::disk::LogFile;
 use super::sync_mark::{self, MARK_BYTES};
 use crate::common::gather_buffer::write_all;
 use crate::common::os::disk_space::DiskSpace;
-use crate::common::os::file_status::{FileId, FileStatus};
+use crate::common::os::file_status::{FileId, FileStatus, present_path};
 use crate::common::os::file_system::{self, writes_in_place};
 
 /// The space kept free after the position (`FilePadding`: "within 4KB of the known end").
@@ -308,6 +308,10 @@ impl LogFile for MappedFile {
 
     fn is_deleted(&self) -> bool {
         self.file.metadata().is_ok_and(|metadata| metadata.nlink() == 0)
+    }
+
+    fn present_path(&self) -> Option<PathBuf> {
+        if self.is_deleted() { None } else { present_path(&self.file) }
     }
 
     fn id(&self) -> Option<FileId> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{ZxidFile, find_logs};
-use super::file_txn_snap_log::FileTxnSnapLog;
+use super::file_txn_snap_log::{FileTxnSnapLog, VERSION_DIR};
 use super::loss_marks::{NO_LOG_FILE, limit_gap, mark_no_log, unmark_no_log};
 use super::own_files::{FileChange, OwnFiles};
 use super::recent_records::RecentRecords;
@@ -51,7 +51,15 @@ impl FileTxnSnapLog {
     /// As [`OwnFiles::find_change`], after a look into the open log.
     pub fn find_change(&mut self) -> Option<FileChange> {
         self.txn_log.check_current();
-        self.own_files().find_change()
+        let mut change = self.own_files().find_change()?;
+        // That is a move to a new `dataLogDir`, where the next start needs the later writes too.
+        if change.is_loss_of_logs
+            && self.txn_log.moved_to().is_some_and(|dir| dir.ends_with(VERSION_DIR))
+        {
+            change.what = "the open log was moved into another version-2".to_owned();
+            change.is_loss_of_logs = false;
+        }
+        Some(change)
     }
 
     /// Lets a log that a replay has found damaged count as lost. Returns whether `error` names one.

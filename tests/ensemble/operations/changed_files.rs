@@ -56,8 +56,10 @@ runbooks! {
     a_reset_before_the_signal_stands
     an_emptied_member_forgets_another_ensemble
     a_moved_directory_gets_all_writes
+    logs_that_move_to_a_new_directory_get_all_writes
     a_late_volume_keeps_its_data
     a_late_log_disk_keeps_its_data
+    a_full_disk_without_logs_stops_no_server
 }
 
 fn run(ensembles: &[&[Target]], runbook: fn(Case<'_>)) {
@@ -254,6 +256,35 @@ fn a_moved_directory_gets_all_writes(case: Case<'_>) {
     stop(&mut cluster);
     on_all(&cluster, "test ! -e data && mv new data");
     start(&mut cluster);
+    assert_children(&cluster, "/configs", ZNODES);
+    assert_children(&cluster, "/later", ZNODES);
+}
+
+fn logs_that_move_to_a_new_directory_get_all_writes(case: Case<'_>) {
+    let mut cluster = start_with_znodes(&ClusterSetup::new(case.voters).log_elsewhere());
+    let line = "mkdir -p new/version-2 && mv log/version-2/log.* new/version-2";
+    case.operate(&cluster, || change_all(&cluster, line));
+    create_children(&mut cluster.node(1).session(), "/later", ZNODES);
+    stop(&mut cluster);
+    on_all(&cluster, "rm -r log && mv new log");
+    start(&mut cluster);
+    assert_children(&cluster, "/configs", ZNODES);
+    assert_children(&cluster, "/later", ZNODES);
+}
+
+fn a_full_disk_without_logs_stops_no_server(case: Case<'_>) {
+    let setup = ClusterSetup::new(case.voters).disks(8 << 20).log_elsewhere();
+    let Some(cluster) = setup.is_possible().then(|| start_with_znodes(&setup)) else { return };
+    let nodes = || cluster.ids().map(|id| cluster.node(id));
+    let ours = || nodes().filter(|node| node.target() == Z);
+    case.operate(&cluster, || {
+        cluster.ids().for_each(|id| cluster.disk(id).leave(0));
+        nodes().for_each(|node| drop(shell(&node.txn_log_dir(), "rm log.*")));
+        ours().for_each(|node| node.await_log("Cannot save the data again"));
+    });
+    create_children(&mut cluster.node(1).session(), "/later", ZNODES);
+    cluster.ids().for_each(|id| cluster.disk(id).resize(8 << 20));
+    ours().for_each(|node| node.await_log(SAVED));
     assert_children(&cluster, "/configs", ZNODES);
     assert_children(&cluster, "/later", ZNODES);
 }

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::io;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
 
@@ -22,6 +23,11 @@ pub struct FileId {
     pub inode: u64,
     /// A new file often gets the inode of a removed one. `None` if the system does not tell.
     created: Option<(i64, u32)>,
+}
+
+/// Where an open file is now. `None` if the system does not tell.
+pub fn present_path(file: &fs::File) -> Option<PathBuf> {
+    fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()
 }
 
 impl FileStatus {

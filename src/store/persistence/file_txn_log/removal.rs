@@ -1,6 +1,7 @@
 //! Keeps a log out of a file that somebody has cut or overwritten, and writes the last records of
 //! lost logs again. A snapshot saves the earlier ones.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::{FileTxnLog, TxnLogOptions};
@@ -15,6 +16,13 @@ impl FileTxnLog {
     /// Whether the next append continues a log.
     pub(crate) fn is_open(&self) -> bool {
         self.failure.is_none() && (self.current.is_some() || self.is_abandoned)
+    }
+
+    /// The directory of the open log, if somebody has moved that file into another one.
+    pub(crate) fn moved_to(&self) -> Option<PathBuf> {
+        let dir = self.current.as_ref()?.file.present_path()?.parent()?.to_owned();
+        let id = |dir| self.disk.status(dir).ok().map(|status| status.id);
+        (id(&dir) != id(&self.log_dir)).then(|| dir.clone())
     }
 
     /// Makes the transactions after `saved`, which a snapshot has, durable again. All appended
