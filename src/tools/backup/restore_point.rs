@@ -81,13 +81,7 @@ impl RestorePoint {
         let Some((last, number)) = ends.max().filter(|(last, _)| *last > self.last) else {
             return Ok(());
         };
-        Err(BackupError::Refused(format!(
-            "The newest history, {}, ends with {}, but history {number} goes on to {last}. The server \
-             may have lost its logs. Choose one with `restore --history N`. {}",
-            self.history,
-            self.last,
-            there(&survey)
-        )))
+        Err(self.ask_for_choice((last, *number), &survey))
     }
 
     /// The length of its files.
@@ -119,7 +113,7 @@ impl RestorePoint {
                 newest.find_map(|history| RestorePoint::before(as_ref(history), zxid))
             }
             RestoreSelector::Time(time_ms) => {
-                let found = RestorePoint::at(store, &survey.sound, time_ms)?;
+                let found = RestorePoint::at(store, &survey, time_ms)?;
                 if only.is_none()
                     && let Some(point) = &found
                 {
@@ -154,34 +148,41 @@ impl RestorePoint {
         })
     }
 
-    /// The state at this time in the history that was current. A history that was given up, for
-    /// example by a restore, and its successor have a common past. The one with the newest
-    /// transaction up to that time was current; if both have it, the older one was.
+    /// The state at this time. Of several histories, that with the highest zxid up to then has it. The
+    /// time of a history's first state may be that of its copy, so it decides only among equal zxids.
     fn at(
         store: &Store,
-        histories: &[(u32, Manifest)],
+        survey: &Survey,
         time_ms: i64,
     ) -> Result<Option<RestorePoint>, BackupError> {
-        let mut found: Option<RestorePoint> = None;
-        let mut has_found_log = false;
-        for history in histories {
-            let Some((last, last_ms)) = last_until(store, as_ref(history), time_ms)? else {
-                continue;
-            };
-            // A snapshot without a log has the time of its copy, which says nothing of its age.
-            let has_log = !history.1.segments.is_empty();
-            let is_later = |found: &RestorePoint| match has_log {
-                true => Some(last_ms) > found.time_ms || (!has_found_log && last > found.last),
-                false => last >= found.last,
-            };
-            if found.as_ref().is_none_or(is_later)
-                && let Some(point) = RestorePoint::of(as_ref(history), last)
+        let mut points = Vec::new();
+        for history in survey.sound.iter().map(as_ref) {
+            if let Some((last, last_ms)) = last_until(store, history, time_ms)?
+                && let Some(point) = RestorePoint::of(history, last)
             {
-                found = Some(RestorePoint { time_ms: Some(last_ms), ..point });
-                has_found_log = has_log;
+                points.push(RestorePoint { time_ms: Some(last_ms), ..point });
             }
         }
-        Ok(found)
+        // A history and its successor have a common past, in which the older one was current.
+        let Some(best) = points.iter().rev().max_by_key(|it| (it.last, it.time_ms)) else {
+            return Ok(None);
+        };
+        let is_set_back =
+            |it: &&RestorePoint| it.history > best.history && it.time_ms > best.time_ms;
+        match points.iter().rfind(is_set_back) {
+            Some(behind) => Err(behind.ask_for_choice((best.last, best.history), survey)),
+            None => Ok(Some(best.clone())),
+        }
+    }
+
+    fn ask_for_choice(&self, (last, number): (Zxid, u32), survey: &Survey) -> BackupError {
+        BackupError::Refused(format!(
+            "The newer history, {}, has the state after {}, but history {number} goes on to {last}. The \
+             server may have lost its logs. Choose one with `restore --history N`. {}",
+            self.history,
+            self.last,
+            there(survey)
+        ))
     }
 }
 
@@ -200,7 +201,7 @@ fn there(survey: &Survey) -> String {
 }
 
 /// Fails if it is unknown whether the server still had this state at that time, because the history
-/// had ended long before.
+/// had ended long before, or a gap follows it.
 fn check_was_current(
     survey: &Survey,
     point: &RestorePoint,
@@ -209,7 +210,11 @@ fn check_was_current(
     let number = point.history;
     let history = survey.sound.iter().find(|(found, _)| *found == number);
     let Some(end_ms) = history.and_then(|(_, manifest)| manifest.end_ms()) else { return Ok(()) };
-    if time_ms <= end_ms.saturating_add(TOLERANCE_MS) {
+    let mut later = survey.sound.iter().filter(|(found, _)| *found > number);
+    let next = later.find_map(|(_, manifest)| restorable(manifest));
+    let tolerance_ms =
+        if next.is_some_and(|(first, _)| first > point.last) { 0 } else { TOLERANCE_MS };
+    if time_ms <= end_ms.saturating_add(tolerance_ms) {
         return Ok(());
     }
     Err(BackupError::Refused(format!(

@@ -135,7 +135,7 @@ fn a_loss_of_logs_gives_no_older_state_in_silence() {
     let copy = ["backup", "--data-dir", data, "--to", &backup];
     notes(&copy);
     fs::remove_file(format!("{data}/version-2/log.1")).unwrap();
-    attempt(&copy);
+    assert!(!attempt(&copy).status.success());
     let new = format!("{data}/new");
     let restore = |options: &[&str]| {
         attempt(
@@ -143,12 +143,16 @@ fn a_loss_of_logs_gives_no_older_state_in_silence() {
                 .concat(),
         )
     };
-    for refused in [restore(&[]), attempt(&["backup", "verify", "--tree", &backup])] {
-        let names_both = format!("{refused:?}").contains("2, ends with 0x0, but history 1");
+    let soon = time::rfc3339(WallMs(time::wall_ms().0 + 1000));
+    for refused in [
+        restore(&[]),
+        restore(&["--to-time", &soon]),
+        attempt(&["backup", "verify", "--tree", &backup]),
+    ] {
+        let names_both =
+            format!("{refused:?}").contains("2, has the state after 0x0, but history 1");
         assert!(!refused.status.success() && names_both, "{refused:?}");
     }
-    let soon = time::rfc3339(WallMs(time::wall_ms().0 + 1000));
-    for chosen in [restore(&["--history", "1"]), restore(&["--to-time", &soon])] {
-        assert!(chosen.status.success() && format!("{chosen:?}").contains("0x3"), "{chosen:?}");
-    }
+    let chosen = restore(&["--history", "1"]);
+    assert!(chosen.status.success() && format!("{chosen:?}").contains("0x3"), "{chosen:?}");
 }
