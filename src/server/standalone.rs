@@ -20,7 +20,7 @@ use super::state::zk_database::ZkDatabase;
 use super::state::zookeeper_server::{CurrentServer, Parts, ZooKeeperServer};
 use crate::auth::{AclPolicy, AuthenticationHelper};
 use crate::common::thread::ServerListener;
-use crate::persistence::{FileTxnSnapLog, PersistenceError};
+use crate::persistence::{FileTxnSnapLog, Loss, PersistenceError};
 use crate::proto::{ServerId, Zxid};
 use crate::session::{
     SessionExpirer, SessionTrackerImpl, SessionTrackerSettings, SessionTrackerThread,
@@ -103,9 +103,12 @@ pub fn start(
 /// `ZooKeeperServer.loadData`: reads the newest snapshot, and replays the logs.
 fn load_data(snap_log: &mut FileTxnSnapLog, slot: &ServerSlot) -> Result<Restored, StartError> {
     let restored = restore::restore(snap_log, &slot.config().data, slot.metrics())?;
-    if !snap_log.is_new() && snap_log.lacks_logs()? {
-        log::warn!("{}", restore::describe_missing_logs(snap_log));
-    } else {
+    let loss = snap_log.loss().filter(|_| !snap_log.is_new());
+    if let Some(loss) = loss {
+        log::warn!("{}: {loss}", snap_log.data_log_dir().display());
+    }
+    // The logs may still come back.
+    if !matches!(loss, Some(Loss::NoLog(_))) {
         snap_log.mark_logs_complete()?;
     }
     Ok(restored)

@@ -16,7 +16,7 @@ use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
 use super::trial::{Preparation, RestoredTree, Trial};
 use super::unread::is_backup_folder;
-use crate::persistence::{LogSurvey, REPLACED_DIR, REPLACING_DIR, TrialChange};
+use crate::persistence::{LogSurvey, Loss, REPLACED_DIR, REPLACING_DIR, TrialChange};
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
 use crate::user_process::User;
@@ -221,7 +221,12 @@ fn check_system(place: &ServerDirectories, contents: &Contents, verdict: &mut Ve
 /// The server starts, but its data may still have faults.
 fn check_restored(server: &Server, tree: &RestoredTree, others: &Others, verdict: &mut Verdict) {
     let Server { place, contents, trial } = server;
-    if contents.last_seen() == Zxid(0) && !tree.has_data {
+    let marked =
+        trial.loss.as_ref().filter(|it| matches!(it, Loss::Unsaved(_) | Loss::MissingSnapshot(_)));
+    if let Some(loss) = marked {
+        verdict.add(Kind::MissingTransactions, loss.to_string());
+        verdict.repair(others.help(Repair::Restore(None)));
+    } else if contents.last_seen() == Zxid(0) && !tree.has_data {
         return check_empty(server, others, verdict);
     }
     if !place.log_dir().exists() {
@@ -258,6 +263,7 @@ fn check_restored(server: &Server, tree: &RestoredTree, others: &Others, verdict
         verdict.add(Kind::IncompleteTree, text);
         verdict.repair(others.help(Repair::Restore(None)));
     } else if place.log_dir().exists()
+        && matches!(trial.loss, Some(Loss::NoLog(_)))
         && let Some(unlogged) = server.unlogged()
     {
         report_missing_log(server, unlogged, others, verdict);

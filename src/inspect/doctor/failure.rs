@@ -62,7 +62,8 @@ impl Failure<'_> {
             PersistenceError::UnfinishedRestore(_) => {
                 (Kind::UnfinishedRestore, Repair::RestoreAgain)
             }
-            PersistenceError::Unsaved { .. } => (Kind::MissingTransactions, restore()),
+            PersistenceError::Unsaved(_) => (Kind::MissingTransactions, restore()),
+            PersistenceError::EmptiedLog(_) => (Kind::NoLog, restore()),
             PersistenceError::ZxidOrder { .. }
             | PersistenceError::Changed(_)
             | PersistenceError::FaultySerialization(_)

@@ -5,7 +5,7 @@
 use super::contents::Contents;
 use super::server_directories::{Role, ServerDirectories, entries, name_of};
 use super::trial::Trial;
-use crate::persistence::{NO_LOG_FILE, REPLACED_DIR};
+use crate::persistence::{Loss, REPLACED_DIR};
 use crate::proto::Zxid;
 
 /// The newest snapshot, if no log reaches it.
@@ -15,8 +15,8 @@ pub(super) struct Unlogged {
     /// Whether a leader may have sent it. Then it is the only one that no log reaches. A server whose
     /// logs were lost mostly has several.
     pub(super) may_be_sent: bool,
-    /// Whether the log directory shows that a leader has: our server leaves a mark there, and its
-    /// earlier releases a folder with the replaced logs. Java's leaves no sign.
+    /// Whether the log directory shows that a leader has: early releases left a folder with
+    /// the replaced logs. Java's leaves no sign.
     pub(super) is_sent: bool,
 }
 
@@ -27,27 +27,30 @@ impl Unlogged {
         contents: &Contents,
         trial: &Trial,
     ) -> Option<Unlogged> {
-        let logged = contents.last_logged();
-        let has_data = trial.restored.as_ref().is_ok_and(|restored| restored.has_data);
-        let is_unlogged = |zxid: &Zxid| match zxid.counter() {
-            // The beginning of a leader's epoch, not a transaction. The logs end somewhere before it.
-            0 => *zxid > Zxid(0) && logged <= Zxid(0) && has_data,
-            _ => *zxid > logged,
+        let has_data = trial.restored.as_ref().ok()?.has_data;
+        let snapshot = match trial.loss.as_ref()? {
+            // The start of an epoch is no transaction, and a new ensemble has had none before it.
+            Loss::NoLog(zxid) if zxid.counter() == 0 && (*zxid == Zxid(0) || !has_data) => {
+                return None;
+            }
+            Loss::NoLog(zxid) => *zxid,
+            Loss::Unsaved(_) | Loss::MissingSnapshot(_) | Loss::UnreadableSnapshot(_) => {
+                return Some(Unlogged {
+                    snapshot: trial.reached,
+                    may_be_sent: false,
+                    is_sent: false,
+                });
+            }
         };
-        // A running server may have written the last one since the logs were read.
-        let snapshots = contents
-            .snapshots
-            .iter()
-            .filter(|snapshot| snapshot.is_readable && trial.snapshot >= Some(snapshot.file.zxid));
-        let zxids = snapshots.map(|snapshot| snapshot.file.zxid).filter(is_unlogged);
-        let mut unlogged: Vec<Zxid> = zxids.collect();
-        // A running server may also have begun a log since.
-        let snapshot = unlogged.pop().filter(|snapshot| trial.reached <= *snapshot)?;
-        if place.log_dir().join(NO_LOG_FILE).exists() {
-            let marked = Unlogged { snapshot, may_be_sent: true, is_sent: true };
-            return (place.role != Role::Standalone).then_some(marked);
-        }
-        let may_be_sent = place.role != Role::Standalone && unlogged.is_empty();
+        let logged = contents.last_logged();
+        let is_unlogged = |zxid: Zxid| match zxid.counter() {
+            0 => zxid > Zxid(0) && logged <= Zxid(0) && has_data,
+            _ => zxid > logged,
+        };
+        let mut older =
+            contents.snapshots.iter().filter(|it| it.is_readable && it.file.zxid < snapshot);
+        let may_be_sent =
+            place.role != Role::Standalone && !older.any(|it| is_unlogged(it.file.zxid));
         // A cut of the log makes the folder too, but seldom puts a snapshot into it.
         let replaced = entries(&place.snap_dir().join(REPLACED_DIR));
         let has_snapshot = replaced.iter().any(|path| name_of(path).starts_with("snapshot."));

@@ -15,7 +15,7 @@ use crate::metrics::ServerMetrics;
 use crate::persistence::disk::Disk;
 use crate::persistence::snap_log_options;
 use crate::persistence::{
-    FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreReport, Sessions, SnapLogOptions,
+    FileTxnSnapLog, Loss, PersistenceError, ReplayedTxn, RestoreReport, Sessions, SnapLogOptions,
     TrialChange, TrialDisk,
 };
 use crate::proto::{Epoch, Zxid};
@@ -55,6 +55,8 @@ pub(super) struct Trial {
     pub(super) reached: Zxid,
     /// The snapshot that was loaded.
     pub(super) snapshot: Option<Zxid>,
+    /// What the start has missed.
+    pub(super) loss: Option<Loss>,
     /// The changes of the start in the directories.
     pub(super) changes: Vec<TrialChange>,
     /// `None` for a standalone server.
@@ -170,16 +172,19 @@ impl Trial {
             ..snap_log_options(&place.config.storage, place.role != Role::Observer)
         };
         let (mut reached, mut snapshot) = (Zxid::NONE, None);
+        let mut loss = None;
         let files = Arc::clone(&disk) as Arc<dyn Disk>;
         let config = &place.config;
         let restored = FileTxnSnapLog::new(files, &config.data_log_dir, &config.data_dir, options)
             .and_then(|mut files| {
+                files.is_unsaved_fatal = place.role == Role::Standalone;
                 let mut listen = |txn: ReplayedTxn<'_>| reached = reached.max(txn.zxid);
                 let restored = match place.why_no_tree {
                     None => RestoredTree::read(&mut files, config, &mut listen),
                     Some(_) => RestoredTree::skim(&mut files, &mut listen),
                 };
                 snapshot = files.last_snapshot_info().map(|snapshot| snapshot.zxid);
+                loss = files.loss().cloned();
                 restored
             });
         reached = reached.max(snapshot.unwrap_or(Zxid::NONE));
@@ -188,6 +193,6 @@ impl Trial {
         }
         let epochs =
             (place.role != Role::Standalone).then(|| StartEpochs::read(&place.snap_dir(), reached));
-        Trial { restored, reached, snapshot, changes: disk.changes(), epochs, disk }
+        Trial { restored, reached, snapshot, loss, changes: disk.changes(), epochs, disk }
     }
 }

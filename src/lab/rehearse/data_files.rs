@@ -11,7 +11,7 @@ use crate::persistence::file_names::{
     SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, log_files_from, sort_data_dir,
 };
 use crate::persistence::real_disk::RealDisk;
-use crate::persistence::{LogTail, SnapReader, SnapshotCheck, VERSION_DIR};
+use crate::persistence::{History, Listing, LogTail, SnapReader, SnapshotCheck, VERSION_DIR};
 use crate::proto::Zxid;
 
 /// The `version-2` directories of a server.
@@ -48,17 +48,18 @@ impl Directories {
     pub(super) fn state(&self, last: Option<Zxid>) -> anyhow::Result<State> {
         let is_wanted = |zxid: Zxid| last.is_none_or(|last| zxid <= last);
         let mut state = State { files: Vec::new(), plain_bytes: 0 };
-        let mut snapshots = self.snapshots()?.into_iter().rev().filter(|file| is_wanted(file.zxid));
-        let snapshot = snapshots.find_map(|file| {
-            let (end, bytes) = read_snapshot(&file)?;
-            is_wanted(end).then_some((file, bytes))
+        let list = || Listing::read(&RealDisk, &self.log_dir, &self.snap_dir);
+        let History { snapshot, .. } = History::of(list()?, |file| {
+            let read = is_wanted(file.zxid).then(|| read_snapshot(file)).flatten();
+            let Some((_, bytes)) = read.filter(|(end, _)| is_wanted(*end)) else { return false };
+            state.plain_bytes = bytes;
+            true
         });
-        if let Some((file, bytes)) = &snapshot {
-            state.add(&file.path, fs::metadata(&file.path)?.len())?;
-            state.plain_bytes = *bytes;
+        if let Some(ZxidFile { path, .. }) = &snapshot {
+            state.add(path, fs::metadata(path)?.len())?;
         }
         // They are listed after the snapshot was complete, so they have all that it holds in part.
-        let logs = self.logs_from(snapshot.as_ref().map_or(Zxid(0), |(file, _)| file.zxid))?;
+        let History { logs, .. } = History::of(list()?, |file| Some(file) == snapshot.as_ref());
         // Java 3.4 begins without a snapshot.
         let has_start =
             snapshot.is_some() || logs.first().is_some_and(|log| log.zxid.counter() == 1);
@@ -69,6 +70,7 @@ impl Directories {
                 end = Some(record.offset + log.bytes().len() as u64);
             }
             end.map_or(Ok(()), |end| state.add(&file.path, end))?;
+            state.plain_bytes += end.unwrap_or(0);
         }
         Ok(state)
     }
@@ -94,7 +96,6 @@ impl State {
     fn add(&mut self, path: &Path, bytes: u64) -> anyhow::Result<()> {
         let file = File::open(path).with_context(|| path.display().to_string())?;
         self.files.push((path.to_owned(), file, bytes));
-        self.plain_bytes += bytes;
         Ok(())
     }
 

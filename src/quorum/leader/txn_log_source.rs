@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use crate::persistence::disk::Disk;
 use crate::persistence::{
-    FileSnap, FileTxnSnapLog, LogIndex, PersistenceError, TxnLogIterator, gap_end,
+    FileSnap, FileTxnSnapLog, History, Listing, LogIndex, PersistenceError, TxnLogIterator,
 };
 use crate::proto::{TxnLogEntry, Zxid};
 use crate::zab::sync_plan::TxnLogSync;
@@ -70,7 +70,7 @@ impl TxnLogSource {
         tree_bytes: u64,
     ) -> Result<bool, PersistenceError> {
         let may_be_foreign = self.snap.own_files().find_change().is_some();
-        if may_be_foreign || Some(peer) < gap_end(self.disk.as_ref(), &self.log_dir)? {
+        if may_be_foreign || Some(peer) < self.history()?.gap_end() {
             return Ok(false);
         }
         let limit = (tree_bytes as f64 * self.snapshot_size_factor) as u64;
@@ -106,8 +106,13 @@ impl TxnLogSource {
 
     /// The zxids in the names of the snapshots, unordered. Includes unreadable ones.
     pub(crate) fn snapshots(&self) -> Result<Vec<Zxid>, PersistenceError> {
-        let files = self.snap.find_n_recent_snapshots(usize::MAX)?;
-        Ok(files.into_iter().map(|file| file.zxid).collect())
+        Ok(self.history()?.all_snapshots().map(|file| file.zxid).collect())
+    }
+
+    /// A DIFF loads no snapshot.
+    fn history(&self) -> Result<History, PersistenceError> {
+        let listing = Listing::read(self.disk.as_ref(), &self.log_dir, self.snap.snap_dir())?;
+        Ok(History::of(listing, |_| false))
     }
 }
 

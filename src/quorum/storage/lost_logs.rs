@@ -12,30 +12,23 @@
 use std::io;
 
 use super::epoch_files::{EpochFiles, StartEpochs};
-use crate::persistence::{FileTxnSnapLog, PersistenceError, gap_end};
+use crate::persistence::{FileTxnSnapLog, Loss, PersistenceError};
 use crate::proto::{Epoch, Zxid};
-use crate::server::state::restore::describe_missing_logs;
 
 /// Loads the epochs at the start, and judges the logs. Errors: those of [`EpochFiles::load`].
 pub fn load_epochs(files: &FileTxnSnapLog, last_logged: Zxid) -> io::Result<EpochFiles> {
     let stored = StartEpochs::read(files.snap_dir(), last_logged)?;
     let had_leader = stored.accepted.in_file > Some(Epoch(0)) && !stored.is_just_restored();
-    let needed = gap_end(files.disk().as_ref(), files.data_log_dir()).map_err(io::Error::other)?;
-    if let Err(unsaved) = files.check_saved(last_logged) {
-        log::error!("{unsaved}");
-    } else if let Some(needed) = needed.filter(|needed| had_leader && *needed > last_logged) {
-        log::warn!(
-            "The snapshot of {needed} is missing or unreadable, and the other files end with \
-             {last_logged}. This server counts as empty until it has synchronised with a leader"
-        );
-    } else if had_leader && files.lacks_logs().map_err(io::Error::other)? {
-        log::warn!(
-            "{}. This server counts as empty until it has synchronised with a leader",
-            describe_missing_logs(files)
-        );
-    } else {
-        files.mark_logs_complete().map_err(io::Error::other)?;
-        return EpochFiles::load(files.snap_dir(), last_logged);
+    match files.loss() {
+        Some(loss @ Loss::Unsaved(_)) => log::error!("{loss}"),
+        Some(loss) if had_leader => log::warn!(
+            "{}: {loss}. This server counts as empty until it has synchronised with a leader",
+            files.data_log_dir().display()
+        ),
+        _ => {
+            files.mark_logs_complete().map_err(io::Error::other)?;
+            return EpochFiles::load(files.snap_dir(), last_logged);
+        }
     }
     let epochs = EpochFiles::load(files.snap_dir(), last_logged)?;
     epochs.fall_back_to(last_logged)?;
@@ -54,5 +47,5 @@ pub(crate) fn end(epochs: &EpochFiles, files: &FileTxnSnapLog) -> Result<(), Per
 
 /// Whether the member knows that it lacks transactions which it has acknowledged.
 pub(crate) fn is_certain(epochs: &EpochFiles, files: &FileTxnSnapLog) -> bool {
-    epochs.has_lost_logs() && files.check_saved(files.last_zxid_seen()).is_err()
+    epochs.has_lost_logs() && matches!(files.loss(), Some(Loss::Unsaved(_)))
 }

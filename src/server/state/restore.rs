@@ -173,16 +173,6 @@ pub fn load_up_to(
     Ok((tree, sessions, report))
 }
 
-/// The warning of a start that has found a snapshot and no log.
-pub fn describe_missing_logs(snap_log: &FileTxnSnapLog) -> String {
-    format!(
-        "{} has no transaction log. If it had any, the transactions after {} are missing here: check \
-         dataLogDir, and whether its disk is mounted",
-        snap_log.data_log_dir().display(),
-        snap_log.last_zxid_seen()
-    )
-}
-
 /// Removes the ephemerals of sessions that are not in the table. Standalone servers and leaders do
 /// this when they load. Returns whether there were any.
 pub fn kill_dead_sessions(tree: &mut DataTree, sessions: &Sessions) -> bool {

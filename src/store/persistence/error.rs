@@ -150,20 +150,15 @@ pub enum PersistenceError {
     #[error("the data files were changed from outside: {0}")]
     Changed(String),
     /// A server of 0.5.0 missed a file, and ended before it had saved its data again.
+    #[error("{0}")]
+    Unsaved(String),
+    /// Somebody has cut the logs to nothing. Java refuses them too.
     #[error(
-        "Transactions are missing: files were removed under the last server here, and it ended \
-         before it had saved its data again. It had {had}, and the files end with {found}. A member \
-         gets the rest from a leader, but elects none. If no other server has the data, stop this \
-         one and restore a backup, or remove {} to go on with the older data", mark.display()
+        "{}: this log was emptied, and no other one reaches the snapshot, so transactions may be missing. \
+         Put the logs back. To go on without their transactions, remove the empty logs. A member then \
+         gets the rest from its leader", .0.display()
     )]
-    Unsaved {
-        /// The file that says so.
-        mark: PathBuf,
-        /// The last transaction that was durable.
-        had: Zxid,
-        /// The last one that recovery has found.
-        found: Zxid,
-    },
+    EmptiedLog(PathBuf),
     /// There are snapshots, but none is readable.
     #[error("Not able to find valid snapshots in {}", .0.display())]
     NoValidSnapshot(PathBuf),

@@ -64,30 +64,41 @@ pub fn sort_data_dir(
     dir: &Path,
     prefix: &str,
 ) -> Result<Vec<ZxidFile>, PersistenceError> {
-    let names = match disk.list(dir) {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
-        other => other.at("list", dir)?,
-    };
+    Ok(files_among(&list_names(disk, dir)?, dir, prefix))
+}
+
+pub(super) fn list_names(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, PersistenceError> {
+    match disk.list(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        other => other.at("list", dir),
+    }
+}
+
+pub(super) fn files_among(names: &[String], dir: &Path, prefix: &str) -> Vec<ZxidFile> {
     let mut files: Vec<ZxidFile> = names
-        .into_iter()
+        .iter()
         .filter_map(|name| {
-            let zxid = zxid_from_name(&name, prefix)?;
+            let zxid = zxid_from_name(name, prefix)?;
             Some(ZxidFile { zxid, path: dir.join(name) })
         })
         .collect();
     files.sort_by(|a, b| (a.zxid, &a.path).cmp(&(b.zxid, &b.path)));
-    Ok(files)
+    files
 }
 
 /// The logs of `dir`, by ascending zxid. If several files have the same zxid, only `log.<zxid>`
 /// counts: the others are copies that somebody has made or compressed beside it. Java stops at
 /// those.
 pub fn find_logs(disk: &dyn Disk, dir: &Path) -> Result<Vec<ZxidFile>, PersistenceError> {
-    let mut files = sort_data_dir(disk, dir, LOG_FILE_PREFIX)?;
+    Ok(logs_among(&list_names(disk, dir)?, dir))
+}
+
+pub(super) fn logs_among(names: &[String], dir: &Path) -> Vec<ZxidFile> {
+    let mut files = files_among(names, dir, LOG_FILE_PREFIX);
     // The name that servers write comes first, also before `log.0a` and `log.A`.
     files.sort_by_key(|file| (file.zxid, !file.path.ends_with(make_log_name(file.zxid))));
     files.dedup_by_key(|file| file.zxid);
-    Ok(files)
+    files
 }
 
 /// The files that may hold transactions from `zxid` on (`FileTxnLog.getLogFiles`): the newest file

@@ -349,7 +349,7 @@ impl FileSnap {
     }
 
     /// Up to `n` snapshots that pass the quick check, newest first.
-    pub fn find_n_valid_snapshots(&self, n: usize) -> Result<Vec<ZxidFile>, PersistenceError> {
+    fn find_n_valid_snapshots(&self, n: usize) -> Result<Vec<ZxidFile>, PersistenceError> {
         self.find(n, |path| is_valid_snapshot(self.disk.as_ref(), path))
     }
 
@@ -360,11 +360,6 @@ impl FileSnap {
             let disk = self.disk.as_ref();
             Ok(is_valid_snapshot(disk, path)? && verify_last_seal(disk, path)?)
         })
-    }
-
-    /// Up to `n` snapshots by name alone, newest first.
-    pub fn find_n_recent_snapshots(&self, n: usize) -> Result<Vec<ZxidFile>, PersistenceError> {
-        self.find(n, |_| Ok(true))
     }
 
     fn find(

@@ -118,6 +118,8 @@ pub struct FileTxnLog {
     last_zxid_seen: Zxid,
     /// The transactions since the last sync.
     unsynced_txns: u64,
+    /// Whether they are the first ones since the file was opened.
+    is_first_batch: bool,
     /// How long the last sync took.
     pub(super) last_sync_time: Duration,
     failure: Option<String>,
@@ -143,6 +145,7 @@ impl FileTxnLog {
             buffer: GatherBuffer::default(),
             last_zxid_seen: Zxid::NONE,
             unsynced_txns: 0,
+            is_first_batch: false,
             last_sync_time: Duration::ZERO,
             failure: None,
             index: LogIndex::new(),
@@ -353,6 +356,7 @@ impl FileTxnLog {
         let opened = self.note_failure(opened)?;
         self.own_files.set_log(opened.describe());
         self.current = Some(opened);
+        self.is_first_batch = true;
         Ok(())
     }
 
@@ -400,7 +404,6 @@ impl FileTxnLog {
             file.sync().at("fdatasync", &path)?;
             self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
         }
-        unmark_no_log(self.disk.as_ref(), &self.log_dir);
         Ok(OpenLog { file, path, synced: FILE_HEADER_BYTES, first_zxid: zxid, indexed_offset: 0 })
     }
 
@@ -435,6 +438,9 @@ impl FileTxnLog {
         }
         if self.unsynced_txns > 0 {
             self.last_durable = self.last_zxid_seen;
+            if std::mem::take(&mut self.is_first_batch) {
+                unmark_no_log(self.disk.as_ref(), &self.log_dir);
+            }
         }
         self.unsynced_txns = 0;
         Ok(report)

@@ -22,22 +22,23 @@ use std::time::{Duration, Instant};
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError, describe_position};
 use super::file_names::{
-    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, find_logs, is_log_file_name, is_snapshot_file_name,
-    sort_data_dir,
+    LOG_FILE_PREFIX, ZxidFile, find_logs, is_log_file_name, is_snapshot_file_name, sort_data_dir,
 };
 use super::file_snap::{
     FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource, SnapshotTrailer,
 };
 use super::file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
 use super::hidden_gap::GapCheck;
+use super::listing::Listing;
 use super::log_feed::LogFeed;
 use super::log_index::LogIndex;
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use super::log_records::LogRecords;
 use super::log_since_snapshot::LogSinceSnapshot;
-use super::loss_marks::{check_saved, unmark_unsaved};
+use super::loss_marks::unmark_unsaved;
 use super::own_files::OwnFiles;
 use super::restore_marks::check_restored;
+use super::rules::{History, Loss};
 use super::stream_mode::StreamMode;
 use super::sync_mark;
 use super::txn_log_iterator::TxnLogIterator;
@@ -142,6 +143,14 @@ pub struct RestoreReport {
     pub uncovered_snapshot_zxid: Option<Zxid>,
 }
 
+/// The logs, read to their end.
+struct Replay {
+    entries: TxnLogIterator,
+    highest: Zxid,
+    /// The first transaction of each epoch, with the one before it.
+    before_epochs: BTreeMap<Zxid, Zxid>,
+}
+
 /// The log and the snapshots of a data directory.
 pub struct FileTxnSnapLog {
     disk: Arc<dyn Disk>,
@@ -155,7 +164,8 @@ pub struct FileTxnSnapLog {
     is_recovered: bool,
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
-    /// Whether recovery fails if [`check_saved`](Self::check_saved) does. A member waits for a leader.
+    loss: Option<Loss>,
+    /// Whether recovery fails at [`Loss::Unsaved`]. A member waits for a leader.
     pub is_unsaved_fatal: bool,
 }
 
@@ -194,6 +204,7 @@ impl FileTxnSnapLog {
         Ok(FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
+            loss: None,
             is_unsaved_fatal: true,
             disk,
             log_dir,
@@ -240,6 +251,22 @@ impl FileTxnSnapLog {
         self.snap_log.last_snapshot_info()
     }
 
+    /// What the directories hold now.
+    pub(super) fn history(
+        &self,
+        is_usable: impl FnMut(&ZxidFile) -> bool,
+    ) -> Result<History, PersistenceError> {
+        Ok(History::of(
+            Listing::read(self.disk.as_ref(), &self.log_dir, &self.snap_dir)?,
+            is_usable,
+        ))
+    }
+
+    /// What the last recovery has missed. A new database has no log either.
+    pub fn loss(&self) -> Option<&Loss> {
+        self.loss.as_ref()
+    }
+
     /// Whether to write a snapshot at the start even if nothing is new (ZOOKEEPER-3781).
     pub fn should_force_write_initial_snapshot(&self) -> bool {
         self.options.trust_empty_snapshot && self.last_snapshot_info().is_none()
@@ -275,20 +302,35 @@ impl FileTxnSnapLog {
             self.disk.sync_dir(&self.snap_dir).at("sync", &self.snap_dir)?;
         }
         target.snapshot_loaded(snapshot_zxid, loaded.trailer.digest);
+        let history = self.history(|file| file.path == loaded.info.path)?;
         let mut report = RestoreReport {
             snapshot: Some(loaded.info),
             broken_snapshots: loaded.broken,
             snap_load_time,
             ..RestoreReport::default()
         };
-        let gaps = self.gap_check(target, loaded.trailer)?;
-        let before_epochs = self.replay(target, sessions, listener, gaps, &mut report)?;
-        self.check_reached(report.highest_zxid)?;
-        self.judge_unsaved(report.highest_zxid)?;
-        self.release_padding()?;
-        self.watch_files(&before_epochs)?;
+        let gaps = gap_check(&history, target, loaded.trailer);
+        let replay = self.replay(&history.logs, target, sessions, listener, gaps, &mut report)?;
+        self.finish_restore(&history, &replay)?;
         self.since_snapshot.replayed(report.txns_loaded, report.log_bytes_loaded);
         Ok(report)
+    }
+
+    fn finish_restore(
+        &mut self,
+        history: &History,
+        replay: &Replay,
+    ) -> Result<(), PersistenceError> {
+        let logged = match replay.entries.logged {
+            // A crash may have left a log without content after the one that reaches the snapshot.
+            // An older log that cannot be read shows nothing, and stops no start.
+            Zxid::NONE => self.txn_log.last_logged_zxid().unwrap_or(Zxid::NONE),
+            logged => logged.min(replay.highest),
+        };
+        self.judge_loss(history, logged)?;
+        self.prepare_appends(replay)?;
+        self.release_padding()?;
+        self.watch_files(&replay.before_epochs)
     }
 
     /// Call this only after a recovery has succeeded, so that refused files stay as they are.
@@ -298,35 +340,37 @@ impl FileTxnSnapLog {
         Ok(())
     }
 
-    /// Every snapshot is named after a committed transaction, so recovery must reach all of them. A
-    /// zxid with counter 0 only marks a new leader, and is not a transaction.
-    fn check_reached(&self, highest: Zxid) -> Result<(), PersistenceError> {
-        let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
-        let newest = snapshots.into_iter().rfind(|file| file.zxid.counter() != 0);
-        let Some(newest) = newest.filter(|newest| newest.zxid > highest) else { return Ok(()) };
-        let gap = PersistenceError::Gap { path: newest.path, after: highest, found: newest.zxid };
-        if self.options.is_lost_tail_fatal && self.options.log.force_sync {
-            return Err(gap);
+    /// Fails at a loss that forbids a start, and then has changed no file.
+    fn judge_loss(&mut self, history: &History, logged: Zxid) -> Result<(), PersistenceError> {
+        let reached = logged.max(history.base());
+        self.loss = history.loss(logged);
+        let is_empty = |log: &&ZxidFile| self.disk.length(&log.path).is_ok_and(|bytes| bytes == 0);
+        match self.loss.clone() {
+            Some(loss @ Loss::Unsaved(_)) if self.is_unsaved_fatal => {
+                return Err(PersistenceError::Unsaved(loss.to_string()));
+            }
+            Some(Loss::UnreadableSnapshot(ZxidFile { zxid, path })) => {
+                let gap = PersistenceError::Gap { path, after: reached, found: zxid };
+                if self.options.is_lost_tail_fatal && self.options.log.force_sync {
+                    return Err(gap);
+                }
+                log::error!("{gap}");
+            }
+            // A crash can leave only the newest log empty, unless nothing is synced.
+            Some(Loss::NoLog(_)) if self.options.log.force_sync => {
+                if let Some(log) = history.logs.iter().rev().skip(1).find(is_empty) {
+                    return Err(PersistenceError::EmptiedLog(log.path.clone()));
+                }
+            }
+            _ => {}
         }
-        log::error!("{gap}");
-        Ok(())
-    }
-
-    /// Fails if a server of 0.5.0 ended while it saved its data again, and had more than `found`.
-    pub fn check_saved(&self, found: Zxid) -> Result<(), PersistenceError> {
-        check_saved(self.disk.as_ref(), &self.snap_dir, found)?;
-        check_saved(self.disk.as_ref(), &self.log_dir, found)
+        self.mark_saved(reached)
     }
 
     /// Records that nothing up to `zxid` is missing any more.
     pub fn mark_saved(&self, zxid: Zxid) -> Result<(), PersistenceError> {
         unmark_unsaved(self.disk.as_ref(), &self.snap_dir, zxid)?;
         unmark_unsaved(self.disk.as_ref(), &self.log_dir, zxid)
-    }
-
-    fn judge_unsaved(&self, highest: Zxid) -> Result<(), PersistenceError> {
-        self.mark_saved(highest)?;
-        if self.is_unsaved_fatal { self.check_saved(highest) } else { Ok(()) }
     }
 
     /// ZOOKEEPER-2325: without a snapshot this is a new server, or a file is lost.
@@ -338,6 +382,7 @@ impl FileTxnSnapLog {
         is_empty_trusted: bool,
     ) -> Result<RestoreReport, PersistenceError> {
         let mut report = RestoreReport::default();
+        let history = self.history(|_| false)?;
         if self.txn_log.last_logged_zxid()? != Zxid::NONE {
             if !self.options.trust_empty_snapshot {
                 return Err(PersistenceError::LogWithoutSnapshot);
@@ -347,18 +392,16 @@ impl FileTxnSnapLog {
                  upgrading."
             );
             target.snapshot_loaded(Zxid(0), None);
-            let gaps = self.gap_check(target, SnapshotTrailer::default())?;
-            let before_epochs = self.replay(target, sessions, listener, gaps, &mut report)?;
-            self.judge_unsaved(report.highest_zxid)?;
-            self.release_padding()?;
-            self.watch_files(&before_epochs)?;
+            let gaps = gap_check(&history, target, SnapshotTrailer::default());
+            let replay =
+                self.replay(&history.logs, target, sessions, listener, gaps, &mut report)?;
+            self.finish_restore(&history, &replay)?;
             return Ok(report);
         }
-        let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
-        if snapshots.iter().any(|file| file.zxid > Zxid(0)) {
+        if history.all_snapshots().any(|file| file.zxid > Zxid(0)) {
             return Err(PersistenceError::NoValidSnapshot(self.snap_dir.clone()));
         }
-        self.judge_unsaved(Zxid(0))?;
+        self.judge_loss(&history, Zxid::NONE)?;
         self.repair_empty_logs()?;
         if is_empty_trusted {
             target.snapshot_loaded(Zxid(0), None);
@@ -387,10 +430,13 @@ impl FileTxnSnapLog {
     ) -> Result<RestoreReport, PersistenceError> {
         let mut report = RestoreReport::default();
         if self.own_files().find_change().is_none() {
-            match self.replay(target, sessions, listener, GapCheck::default(), &mut report) {
+            let replay = find_logs(self.disk.as_ref(), &self.log_dir).and_then(|logs| {
+                self.replay(&logs, target, sessions, listener, GapCheck::default(), &mut report)
+            });
+            match replay.and_then(|replay| self.prepare_appends(&replay)) {
                 Err(_) if self.own_files().find_change().is_some() => {}
                 Err(error) if self.note_damage(&error) => log::error!("{error}"),
-                replayed => return replayed.map(|_| report),
+                replayed => return replayed.map(|()| report),
             }
         }
         // Java reads whatever logs are there. A vote must name all that this server has
@@ -407,35 +453,21 @@ impl FileTxnSnapLog {
         Ok(report)
     }
 
-    /// The check of a replay onto the snapshot with this trailer.
-    fn gap_check(
-        &self,
-        target: &dyn RestoreTarget,
-        trailer: SnapshotTrailer,
-    ) -> Result<GapCheck, PersistenceError> {
-        let snapshots = sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?;
-        let names = snapshots.iter().map(|file| file.zxid);
-        let committed = names.chain(target.fuzzy_until()).chain(trailer.last_processed_zxid);
-        // Before ZooKeeper had digests, the trees of members could differ in details unnoticed.
-        let has_fitted =
-            trailer.digest.is_some() && !target.tree().is_some_and(DataTree::has_wrong_digest);
-        let logs = find_logs(self.disk.as_ref(), &self.log_dir)?;
-        Ok(GapCheck::new(logs, committed.collect(), has_fitted))
-    }
-
-    /// Returns the first transaction of each epoch, with the one before it.
+    /// Changes no file.
     fn replay(
-        &mut self,
+        &self,
+        logs: &[ZxidFile],
         target: &mut dyn RestoreTarget,
         sessions: &mut Sessions,
         listener: &mut dyn FnMut(ReplayedTxn<'_>),
-        mut gaps: GapCheck,
+        mut gaps: GapCheck<'_>,
         report: &mut RestoreReport,
-    ) -> Result<BTreeMap<Zxid, Zxid>, PersistenceError> {
+    ) -> Result<Replay, PersistenceError> {
         let start = Instant::now();
         let mut before_epochs = BTreeMap::new();
         let mut highest = target.last_processed_zxid();
-        let mut entries = self.txn_log.read(highest.next())?;
+        let mut entries =
+            TxnLogIterator::among(&self.disk, logs, highest.next()).with_index(self.log_index());
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
             gaps.follow(highest, zxid, tail);
@@ -457,12 +489,6 @@ impl FileTxnSnapLog {
         // A log that is removed just now must not pass for the end of the history.
         self.own_files().check()?;
         gaps.finish()?;
-        let is_log_synced = self.options.log.force_sync && self.rewrite_unsynced(&entries)?;
-        self.repair(&entries)?;
-        if !self.is_recovered {
-            self.make_durable(is_log_synced)?;
-            self.is_recovered = true;
-        }
         report.txns_load_time = start.elapsed();
         report.highest_zxid = highest;
         report.uncovered_snapshot_zxid = target.fuzzy_until();
@@ -477,9 +503,21 @@ impl FileTxnSnapLog {
             report.txns_loaded,
             report.txns_load_time.as_millis()
         );
-        self.txn_log.set_last_zxid_seen(highest);
-        self.limit_logs(highest, entries.records_end)?;
-        Ok(before_epochs)
+        Ok(Replay { entries, highest, before_epochs })
+    }
+
+    fn prepare_appends(
+        &mut self,
+        Replay { entries, highest, .. }: &Replay,
+    ) -> Result<(), PersistenceError> {
+        let is_log_synced = self.options.log.force_sync && self.rewrite_unsynced(entries)?;
+        self.repair(entries)?;
+        if !self.is_recovered {
+            self.make_durable(is_log_synced)?;
+            self.is_recovered = true;
+        }
+        self.txn_log.set_last_zxid_seen(*highest);
+        self.limit_logs(*highest, entries.records_end)
     }
 
     /// How long the last sync of the log took, if the disk is slow.
@@ -679,6 +717,19 @@ impl FileTxnSnapLog {
         }
         self.txn_log.close()
     }
+}
+
+/// The check of a replay onto the snapshot with this trailer.
+fn gap_check<'a>(
+    history: &'a History,
+    target: &dyn RestoreTarget,
+    trailer: SnapshotTrailer,
+) -> GapCheck<'a> {
+    let committed = target.fuzzy_until().into_iter().chain(trailer.last_processed_zxid);
+    // Before ZooKeeper had digests, the trees of members could differ in details unnoticed.
+    let has_fitted =
+        trailer.digest.is_some() && !target.tree().is_some_and(DataTree::has_wrong_digest);
+    GapCheck::new(history, committed.collect(), has_fitted)
 }
 
 /// The length of a transaction's record in the log.

@@ -8,15 +8,15 @@
 use std::path::PathBuf;
 
 use super::error::{PersistenceError, describe_position};
-use super::file_names::ZxidFile;
+use super::rules::{Gap, History};
 use super::txn_log_iterator::TornTail;
 use crate::proto::{Epoch, Zxid};
 
 /// Follows a replay. The default knows no files, and so checks only torn tails.
 #[derive(Default)]
-pub(super) struct GapCheck {
-    logs: Vec<ZxidFile>,
-    /// The transactions that snapshots name.
+pub(super) struct GapCheck<'a> {
+    history: Option<&'a History>,
+    /// The transactions that the snapshot's trailer names.
     committed: Vec<Zxid>,
     /// Whether the last digest matched the tree.
     has_fitted: bool,
@@ -29,6 +29,8 @@ struct Doubt {
     /// The first transaction after it.
     found: Zxid,
     evidence: Evidence,
+    /// Whether a snapshot is named after a zxid in between.
+    is_named: bool,
 }
 
 enum Place {
@@ -36,7 +38,8 @@ enum Place {
     Border { path: PathBuf, after: Zxid },
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The weakest comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
     /// No digest was compared since.
     None,
@@ -44,16 +47,18 @@ enum Evidence {
     Unreliable,
     /// They matched before, and all differ since.
     Digests,
+    /// A mark names the gap, and no digest has matched since.
+    Mark,
     /// A snapshot names a transaction that is missing.
     Snapshot,
 }
 
-impl GapCheck {
-    /// For a replay of `logs` onto a snapshot. `has_fitted`: its tree is not known to be wrong.
-    pub(super) fn new(logs: Vec<ZxidFile>, mut committed: Vec<Zxid>, has_fitted: bool) -> GapCheck {
+impl<'a> GapCheck<'a> {
+    /// For a replay of `history`. `has_fitted`: its snapshot's tree is not known to be wrong.
+    pub(super) fn new(history: &'a History, mut committed: Vec<Zxid>, has_fitted: bool) -> Self {
         // These are beginnings of epochs, which no log has.
         committed.retain(|zxid| zxid.counter() != 0);
-        GapCheck { logs, committed, has_fitted, doubt: None }
+        GapCheck { history: Some(history), committed, has_fitted, doubt: None }
     }
 
     /// Call this for each transaction, with the one before it and the torn tail between them.
@@ -62,15 +67,24 @@ impl GapCheck {
             Some(tail) => Place::Tail(tail),
             None if found <= after.next() => return,
             None if after == Zxid(0) && found.epoch() == Epoch(1) => return, // A new ensemble.
-            None => match self.logs.iter().find(|log| log.zxid == found) {
-                Some(log) => Place::Border { path: log.path.clone(), after },
-                None => return, // Nothing is missing within a file.
-            },
+            None => {
+                match self.history.and_then(|it| it.logs.iter().find(|log| log.zxid == found)) {
+                    Some(log) => Place::Border { path: log.path.clone(), after },
+                    None => return, // Nothing is missing within a file.
+                }
+            }
         };
-        if self.committed.iter().any(|zxid| after < *zxid && *zxid < found) {
-            self.doubt = Some(Doubt { place, found, evidence: Evidence::Snapshot });
-        } else {
-            self.doubt.get_or_insert(Doubt { place, found, evidence: Evidence::None });
+        let gap = self.history.and_then(|history| history.gap_between(after, found));
+        let evidence = match gap {
+            _ if self.committed.iter().any(|zxid| after < *zxid && *zxid < found) => {
+                Evidence::Snapshot
+            }
+            Some(Gap::Certain) => Evidence::Snapshot,
+            Some(Gap::Marked) => Evidence::Mark,
+            Some(Gap::Possible) | None => Evidence::None,
+        };
+        if self.doubt.as_ref().is_none_or(|earlier| earlier.evidence < evidence) {
+            self.doubt = Some(Doubt { place, found, evidence, is_named: gap.is_some() });
         }
     }
 
@@ -97,16 +111,19 @@ impl GapCheck {
 
     /// Call this at the end of the log.
     pub(super) fn finish(self) -> Result<(), PersistenceError> {
-        let Some(Doubt { place, found, evidence }) = self.doubt else { return Ok(()) };
+        let Some(Doubt { place, found, evidence, is_named }) = self.doubt else { return Ok(()) };
         match (place, evidence) {
             (
                 Place::Tail(TornTail { path, offset, last_zxid, .. }),
-                Evidence::Digests | Evidence::Snapshot,
+                Evidence::Digests | Evidence::Mark | Evidence::Snapshot,
             ) => return Err(PersistenceError::HiddenGap { path, offset, last_zxid, found }),
-            (Place::Border { path, after }, Evidence::Digests) => {
+            (Place::Border { path, after }, Evidence::Digests) if !is_named => {
                 return Err(PersistenceError::MissingLogs { path, after, found });
             }
-            (Place::Border { path, after }, Evidence::Snapshot) => {
+            (
+                Place::Border { path, after },
+                Evidence::Digests | Evidence::Mark | Evidence::Snapshot,
+            ) => {
                 return Err(PersistenceError::Gap { path, after, found });
             }
             (Place::Tail(tail), Evidence::None | Evidence::Unreliable) => log::warn!(

@@ -1,10 +1,10 @@
-//! Empty files by which a start tells lost data from data that never existed. They need no free
-//! blocks, and Java ignores them.
+//! Writes the empty files by which a start tells lost data from data that never existed. They need
+//! no free blocks, and Java ignores them.
 //!
 //! `unsaved.ZXID` was left by 0.5.0, if it ended before it had saved removed data again.
 //!
 //! `awaitsFirstTxn` says that nothing was logged after the newest snapshot, which a leader may have
-//! sent. It lies with the logs, and goes when the next one begins. So a directory with neither the
+//! sent. It lies with the logs, and goes with the next transaction. So a directory with neither the
 //! mark nor a log has lost its logs.
 //!
 //! `gapBefore.ZXID` names the newest snapshot before which the logs may lack transactions. It
@@ -16,27 +16,9 @@ use std::path::Path;
 
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
-use super::file_names::{ZxidFile, sort_data_dir};
+use super::file_names::ZxidFile;
+use super::listing::{GAP_PREFIX, Listing, NO_LOG_FILE};
 use crate::proto::Zxid;
-
-const UNSAVED_PREFIX: &str = "unsaved";
-const GAP_PREFIX: &str = "gapBefore";
-/// The mark of a log directory whose newest snapshot needs no log.
-pub const NO_LOG_FILE: &str = "awaitsFirstTxn";
-
-/// Fails if a mark in `dir` names a later transaction than `found`.
-pub(super) fn check_saved(
-    disk: &dyn Disk,
-    dir: &Path,
-    found: Zxid,
-) -> Result<(), PersistenceError> {
-    match sort_data_dir(disk, dir, UNSAVED_PREFIX)?.pop() {
-        Some(ZxidFile { zxid, path }) if zxid > found.max(Zxid(0)) => {
-            Err(PersistenceError::Unsaved { mark: path, had: zxid, found })
-        }
-        _ => Ok(()),
-    }
-}
 
 /// Removes the marks up to `saved`. That is durable, because a leader may later cut off the
 /// transaction that a mark names.
@@ -45,7 +27,7 @@ pub(super) fn unmark_unsaved(
     dir: &Path,
     saved: Zxid,
 ) -> Result<(), PersistenceError> {
-    let marks = sort_data_dir(disk, dir, UNSAVED_PREFIX)?;
+    let marks = Listing::read(disk, dir, dir)?.marks.unsaved;
     for mark in marks.iter().filter(|mark| mark.zxid <= saved.max(Zxid(0))) {
         disk.remove(&mark.path).at("remove", &mark.path)?;
         disk.sync_dir(dir).at("sync", dir)?;
@@ -62,7 +44,7 @@ pub(super) fn mark_no_log(disk: &dyn Disk, log_dir: &Path) -> Result<(), Persist
     Ok(())
 }
 
-/// Call it once the name of a log is durable.
+/// Call it once a later transaction is durable.
 pub(super) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) {
     let path = log_dir.join(NO_LOG_FILE);
     if disk.exists(&path)
@@ -72,9 +54,8 @@ pub(super) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) {
     }
 }
 
-/// The zxid from which on the logs of `log_dir` have no known gap; `None` if they have none at all.
-pub fn gap_end(disk: &dyn Disk, log_dir: &Path) -> Result<Option<Zxid>, PersistenceError> {
-    Ok(sort_data_dir(disk, log_dir, GAP_PREFIX)?.pop().map(|mark| mark.zxid))
+fn gap_mark(disk: &dyn Disk, log_dir: &Path) -> Result<Option<ZxidFile>, PersistenceError> {
+    Ok(Listing::read(disk, log_dir, log_dir)?.marks.gap_before)
 }
 
 /// Call it once that snapshot is durable. The mark is durable with the next sync of the directory.
@@ -84,7 +65,7 @@ pub(super) fn mark_gap(
     snapshot: Zxid,
 ) -> Result<(), PersistenceError> {
     let path = log_dir.join(format!("{GAP_PREFIX}.{:x}", snapshot.0));
-    match sort_data_dir(disk, log_dir, GAP_PREFIX)?.pop() {
+    match gap_mark(disk, log_dir)? {
         Some(mark) => disk.rename(&mark.path, &path).at("rename", &path),
         None => disk.create(&path).map(drop).at("create", &path),
     }
@@ -96,7 +77,7 @@ pub(super) fn limit_gap(
     log_dir: &Path,
     end: Zxid,
 ) -> Result<(), PersistenceError> {
-    if gap_end(disk, log_dir)? <= Some(end) {
+    if gap_mark(disk, log_dir)?.is_none_or(|mark| mark.zxid <= end) {
         return Ok(());
     }
     mark_gap(disk, log_dir, end)?;

@@ -16,6 +16,7 @@ mod file_snap;
 mod file_txn_log;
 mod file_txn_snap_log;
 mod hidden_gap;
+mod listing;
 mod log_end;
 mod log_feed;
 mod log_index;
@@ -40,6 +41,7 @@ mod replaced;
 mod replaced_cleanup;
 mod replaced_sets;
 mod restore_marks;
+mod rules;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim_disk;
 pub mod snap_stream;
@@ -65,6 +67,7 @@ pub use file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
 pub use file_txn_snap_log::{
     FileTxnSnapLog, ReplayedTxn, RestoreReport, RestoreTarget, SnapLogOptions, VERSION_DIR,
 };
+pub use listing::{Listing, NO_LOG_FILE};
 pub use log_index::LogIndex;
 pub use log_reader::{FILE_HEADER_BYTES, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER};
 pub use log_records::LogRecords;
@@ -73,7 +76,6 @@ pub use log_scan::{LogScan, RawRecord, ScanError};
 pub use log_since_snapshot::LogSinceSnapshot;
 pub use log_survey::{LogSurvey, survey_log};
 pub use log_tail::{LogRecord, LogTail};
-pub use loss_marks::{NO_LOG_FILE, gap_end};
 pub use options::snap_log_options;
 pub use own_files::{FileChange, OwnFiles};
 pub use purge_txn_log::{RETAIN_COUNT_MIN, purge, purge_with};
@@ -83,6 +85,7 @@ pub use replaced_sets::{REPLACED_DIR, replaced_sets};
 pub use restore_marks::{
     RESTORED_AT_FILE, begin_restore, check_restored, end_restore, restored_at,
 };
+pub use rules::{Gap, History, Loss};
 pub use snap_stream::SnapReader;
 pub use snapshot_check::SnapshotCheck;
 pub use stream_mode::StreamMode;

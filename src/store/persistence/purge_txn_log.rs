@@ -14,11 +14,11 @@ use std::sync::Arc;
 
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
-use super::file_names::{
-    LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, log_files_from, sort_data_dir,
-};
+use super::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, sort_data_dir};
 use super::file_snap::FileSnap;
+use super::listing::Listing;
 use super::replaced_sets::{removable_sets, remove_empty_sets};
+use super::rules::History;
 use super::stream_mode::StreamMode;
 
 /// The lowest number of snapshots to keep.
@@ -78,13 +78,13 @@ fn find_purgeable(
     }
     let Some(oldest) = snapshots.last() else { return Ok(Vec::new()) };
 
+    let history =
+        History::of(Listing::read(disk.as_ref(), log_dir, snap_dir)?, |file| file == oldest);
+    let last_old = history.older_logs.last().map(|log| log.zxid);
+    // The copies beside a log go with it.
     let logs = sort_data_dir(disk.as_ref(), log_dir, LOG_FILE_PREFIX)?;
-    // A log may hold transactions after the snapshot although its name is below it, and may even
-    // span several snapshots. The newest such log stays.
-    let kept = log_files_from(&logs, oldest.zxid).len();
-    let old_logs = logs.iter().take(logs.len() - kept);
-    let old_snapshots = sort_data_dir(disk.as_ref(), snap_dir, SNAPSHOT_FILE_PREFIX)?;
-    let old_snapshots = old_snapshots.iter().filter(|file| file.zxid < oldest.zxid);
+    let old_logs = logs.iter().filter(|log| Some(log.zxid) <= last_old);
+    let old_snapshots = history.older_snapshots.iter().filter(|file| file.zxid < oldest.zxid);
     // Java leaves replaced files in place, where a purge removes them at the same time.
     let mut replaced = Vec::new();
     let mut kept = Vec::from_iter(snapshots.iter().map(|file| file.zxid));

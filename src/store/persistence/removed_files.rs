@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{ZxidFile, find_logs};
 use super::file_txn_snap_log::{FileTxnSnapLog, VERSION_DIR};
-use super::loss_marks::{NO_LOG_FILE, limit_gap, mark_no_log, unmark_no_log};
+use super::loss_marks::{limit_gap, mark_no_log, unmark_no_log};
 use super::own_files::{FileChange, OwnFiles};
 use super::recent_records::RecentRecords;
 use crate::proto::Zxid;
@@ -97,14 +97,6 @@ impl FileTxnSnapLog {
         disk.sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())
     }
 
-    /// Whether there is no log with any content, and no mark that explains that.
-    pub fn lacks_logs(&self) -> Result<bool, PersistenceError> {
-        let disk = self.disk().as_ref();
-        let is_marked = disk.exists(&self.data_log_dir().join(NO_LOG_FILE));
-        let is_emptied = |log: &ZxidFile| disk.length(&log.path).is_ok_and(|bytes| bytes == 0);
-        Ok(!is_marked && find_logs(disk, self.data_log_dir())?.iter().all(is_emptied))
-    }
-
     /// Records that no log is missing, even if there is none.
     pub fn mark_logs_complete(&self) -> Result<(), PersistenceError> {
         let disk = self.disk().as_ref();
@@ -114,7 +106,7 @@ impl FileTxnSnapLog {
         if self.txn_log.last_durable > snapshot {
             // Java may have written the log.
             unmark_no_log(disk, log_dir);
-        } else if self.lacks_logs()? {
+        } else if self.loss().is_some() {
             mark_no_log(disk, log_dir)?;
             // A new member syncs that directory next, for its epochs.
             if !self.is_new() || log_dir != self.snap_dir() {

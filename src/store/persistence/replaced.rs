@@ -52,6 +52,7 @@ use super::loss_marks::{limit_gap, mark_gap, mark_no_log};
 use super::replaced_sets::{
     REPLACED_DIR, free_name, next_set_number, prepare_folder, prepare_replaced, rename_if_foreign,
 };
+use super::snap_stream::is_valid_snapshot;
 use crate::proto::Zxid;
 
 /// The folder of a snapshot that has not taken its place yet.
@@ -299,16 +300,16 @@ impl FileTxnSnapLog {
     /// Fails unless a snapshot and the log after it lead up to `zxid` without a hole.
     fn check_reaches(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         self.close()?;
-        let snapshots = self.snap_log().find_n_valid_snapshots(usize::MAX)?;
-        let base = snapshots.into_iter().map(|file| file.zxid).find(|named| *named <= zxid);
-        let Some(mut last) = base else { return Err(PersistenceError::NothingToTruncate) };
-        let start = last.next();
-        for entry in self.read_txn_log(start)? {
+        let is_valid =
+            |path: &Path| matches!(is_valid_snapshot(self.disk().as_ref(), path), Ok(true));
+        let history = self.history(|file| file.zxid <= zxid && is_valid(&file.path))?;
+        let mut last = history.snapshot.as_ref().ok_or(PersistenceError::NothingToTruncate)?.zxid;
+        for entry in self.read_txn_log(last.next())? {
             let found = entry?.zxid();
             if found > zxid || last == zxid {
                 break;
             }
-            if !found.may_be_logged_after(last) {
+            if !found.may_be_logged_after(last) || history.gap_between(last, found).is_some() {
                 let path = self.data_log_dir().to_owned();
                 return Err(PersistenceError::Gap { path, after: last, found });
             }

@@ -9,10 +9,9 @@ use std::path::Path;
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, sort_data_dir};
+use super::listing::{KEPT_FROM_PREFIX, Listing};
 use super::replaced_sets::{removable_sets, remove_empty_sets};
 use crate::proto::Zxid;
-
-const KEPT_FROM_PREFIX: &str = "keptFrom";
 
 struct Set {
     logs: Vec<ZxidFile>,
@@ -26,9 +25,9 @@ pub fn follow_cleanup(
     log_dir: &Path,
     snap_dir: &Path,
 ) -> Result<(), PersistenceError> {
-    let snapshots = sort_data_dir(disk, snap_dir, SNAPSHOT_FILE_PREFIX)?;
+    let Listing { snapshots, marks, .. } = Listing::read(disk, log_dir, snap_dir)?;
     let Some(oldest) = snapshots.first().map(|file| file.zxid) else { return Ok(()) };
-    let marks = sort_data_dir(disk, snap_dir, KEPT_FROM_PREFIX)?;
+    let marks = marks.kept_from;
     let oldest_before = marks.last().map(|mark| mark.zxid);
     if oldest_before == Some(oldest) {
         return Ok(());

@@ -43,7 +43,9 @@ pub struct TxnLogIterator {
     torn_tails: Vec<TornTail>,
     /// The end of the records in the last file that was read to its end.
     pub(super) records_end: u64,
-    /// The number of them that [`take_doubt`](TxnLogIterator::take_doubt) has checked.
+    /// How far the files go that were read to their end. A whole log without records goes up to its name.
+    pub(super) logged: Zxid,
+    /// The number of torn tails that [`take_doubt`](TxnLogIterator::take_doubt) has checked.
     settled_tails: usize,
     has_failed: bool,
     /// Tells where to begin, and learns the positions that are passed.
@@ -59,9 +61,12 @@ impl TxnLogIterator {
         dir: &Path,
         from: Zxid,
     ) -> Result<TxnLogIterator, PersistenceError> {
-        let files = find_logs(disk.as_ref(), dir)?;
-        let files = log_files_from(&files, from).iter().cloned().collect();
-        Ok(TxnLogIterator::over(disk, files, from))
+        Ok(TxnLogIterator::among(disk, &find_logs(disk.as_ref(), dir)?, from))
+    }
+
+    /// The same among these logs.
+    pub(super) fn among(disk: &Arc<dyn Disk>, logs: &[ZxidFile], from: Zxid) -> TxnLogIterator {
+        TxnLogIterator::over(disk, log_files_from(logs, from).iter().cloned().collect(), from)
     }
 
     /// The same transactions, and some before them. The first one is after `zxid` only if the logs do
@@ -102,6 +107,7 @@ impl TxnLogIterator {
             reader: None,
             torn_tails: Vec::new(),
             records_end: 0,
+            logged: Zxid::NONE,
             settled_tails: 0,
             has_failed: false,
             index: None,
@@ -188,6 +194,10 @@ impl TxnLogIterator {
                 Some(entry) => return Ok(Some(entry)),
                 None => {
                     self.records_end = reader.offset;
+                    let is_whole = !reader.is_torn && reader.offset >= FILE_HEADER_BYTES;
+                    let last =
+                        if is_whole { Zxid(reader.next_zxid().0 - 1) } else { reader.last_zxid };
+                    self.logged = self.logged.max(last);
                     if let Some(reader) = self.reader.take()
                         && reader.is_torn
                     {

@@ -15,6 +15,7 @@ use super::retention::restorable;
 use super::source::SourceDirectories;
 use super::store::Store;
 use crate::persistence::file_names::ZxidFile;
+use crate::persistence::{Gap, History, Loss};
 use crate::proto::Zxid;
 
 /// The number of bytes after which the manifest is saved while there is more to copy. A crash costs
@@ -53,6 +54,10 @@ pub(super) struct Shipper {
     /// Why the server seems to have more than the last record that was read. It may still be writing
     /// the next one.
     unread: Option<String>,
+    /// Whether a snapshot that no log follows becomes a history, although a start would not load it.
+    takes_all: bool,
+    /// Whether the server has lost logs that the backup has.
+    has_seen_loss: bool,
 }
 
 /// The position of the server's log in relation to the history.
@@ -62,6 +67,14 @@ enum SourceLogState {
     Continues,
     /// The log ends here, before the history does.
     Lagging(SourceLogPosition),
+}
+
+/// Where a snapshot lies in the server's log.
+struct LogPlace {
+    /// `None` if the log begins later.
+    mark: Option<SourceLogPosition>,
+    /// The transaction after it.
+    next: Option<Zxid>,
 }
 
 /// Events of a poll that an operator should know.
@@ -97,11 +110,14 @@ impl Shipper {
             given_up: None,
             is_current: false,
             unread: None,
+            takes_all: false,
+            has_seen_loss: false,
         }
     }
 
     /// Copies all states of the source into new histories, from its oldest snapshot on.
     pub(super) fn ship_all(mut self, now_ms: i64) -> Result<PollReport, BackupError> {
+        self.takes_all = true;
         let (mut poll, mut last) = (PollReport::default(), Zxid(-1));
         while self.source.snapshots()?.iter().any(|file| file.zxid > last)
             && self.begin(Some(last), &mut poll)?
@@ -122,9 +138,10 @@ impl Shipper {
         self.history.as_ref()
     }
 
-    /// Whether this process has left a damaged history, or one with an old manifest.
+    /// Whether this process has left a damaged history, one with an old manifest, or one that the server
+    /// has lost.
     pub(super) fn has_given_up(&self) -> bool {
-        self.given_up.is_some()
+        self.given_up.is_some() || self.has_seen_loss
     }
 
     /// Whether a snapshot waits for the log that covers it.
@@ -280,16 +297,16 @@ impl Shipper {
     /// history. Returns false if there is nothing to read now.
     fn find_place(&mut self, poll: &mut PollReport) -> Result<bool, BackupError> {
         let Some(history) = &mut self.history else { return self.begin(None, poll) };
-        match &self.log_state {
-            SourceLogState::Continues => return Ok(true),
-            SourceLogState::Lagging(mark) => {
-                if let Some(mut log) = self.source.read_after(mark)?
-                    && log.next_record()?.is_none()
-                {
-                    return Ok(false);
-                }
-            }
-            SourceLogState::Unknown => {}
+        if matches!(self.log_state, SourceLogState::Continues) {
+            return Ok(true);
+        }
+        let loaded = self.source.history(self.refused.as_ref())?.base();
+        if let SourceLogState::Lagging(mark) = &self.log_state
+            && loaded <= mark.zxid
+            && let Some(mut log) = self.source.read_after(mark)?
+            && log.next_record()?.is_none()
+        {
+            return Ok(false);
         }
         let relation = relate(&self.source, &self.store, (history.number, &history.manifest));
         let relation = match relation {
@@ -305,6 +322,8 @@ impl Shipper {
                 self.log_state = SourceLogState::Continues;
                 Ok(true)
             }
+            // That log will not go on, because a snapshot has passed it.
+            LogRelation::Lagging(mark) if loaded > mark.zxid => self.begin(Some(mark.zxid), poll),
             LogRelation::Lagging(mark) => {
                 let (at, end) = (mark.zxid, history.last());
                 poll.notes.push(format!(
@@ -342,19 +361,29 @@ impl Shipper {
     /// history of a backup begins with the newest snapshot, a later one with the oldest, to leave
     /// the smallest gap. Returns false if there is no snapshot to begin with.
     fn begin(&mut self, last: Option<Zxid>, poll: &mut PollReport) -> Result<bool, BackupError> {
-        let mut snapshots = self.source.snapshots()?;
+        let held = self.source.history(self.refused.as_ref())?;
+        let mut snapshots = Vec::from_iter(held.all_snapshots());
         snapshots.retain(|file| last.is_none_or(|last| file.zxid > last));
         let number = self.store.next_folder()?;
         if number == 1 && last.is_none() {
             snapshots.reverse();
         }
         for file in snapshots {
-            let place = match self.position_after(file.zxid) {
+            let place = match self.position_after(file.zxid, &held) {
                 Err(BackupError::Files(error)) if is_damage(&error) => continue,
                 other => other?,
             };
-            let Some(mark) = place else { continue };
-            let Some(base) = self.copy_snapshot(&file, number, poll)? else { continue };
+            let Some(LogPlace { mark, next }) = place else { continue };
+            let Some(base) = self.copy_snapshot(file, number, poll)? else { continue };
+            let logged = next.or(mark.as_ref().map(|mark| mark.zxid)).unwrap_or(Zxid::NONE);
+            let is_behind = self.history.as_ref().is_some_and(|left| left.last() > file.zxid);
+            if file.zxid == held.base()
+                && (is_behind || file.zxid > Zxid(0))
+                && let Some(loss @ Loss::NoLog(_)) = held.loss(logged)
+            {
+                poll.notes.push(loss.to_string());
+                self.has_seen_loss |= is_behind;
+            }
             poll.notes.push(format!("History {number} begins with {}", base.name));
             self.history = Some(OpenHistory::begin(&self.store, number, (base, mark))?);
             self.log_state = SourceLogState::Continues;
@@ -372,25 +401,29 @@ impl Shipper {
     }
 
     /// The place in the server's log after a snapshot; `None` if the log does not lead on from
-    /// there. The place itself is `None` if the log begins later.
+    /// there.
     fn position_after(
         &self,
         snapshot: Zxid,
-    ) -> Result<Option<Option<SourceLogPosition>>, BackupError> {
+        held: &History,
+    ) -> Result<Option<LogPlace>, BackupError> {
         let mut log = self.source.read_from(snapshot)?;
         let mut before = None;
-        let after = loop {
+        let next = loop {
             match log.next_record()? {
                 Some(record) if record.zxid <= snapshot => before = log.mark(),
-                other => break other,
+                other => break other.map(|record| record.zxid),
             }
         };
-        // The marked snapshot is a leader's, so a log that ends before it is no reason for doubt. An
-        // older one may have transactions that Java has cut off.
-        let may_follow_gap = Some(snapshot) == self.source.gap_end()?;
+        // Nothing would tell when the server had that state.
+        if snapshot < held.base() && next.is_none() && !self.takes_all {
+            return Ok(None);
+        }
+        // A log may end before the snapshot that a start loads, and before the marked one. Any other
+        // may have transactions that Java has cut off.
+        let may_follow_gap = snapshot == held.base() || Some(snapshot) == held.gap_end();
         let before_zxid = before.as_ref().filter(|_| !may_follow_gap).map(|mark| mark.zxid);
-        let is_on_line = leads_on(before_zxid, snapshot, after.map(|record| record.zxid));
-        Ok(is_on_line.then_some(before))
+        Ok(leads_on(before_zxid, snapshot, next).then_some(LogPlace { mark: before, next }))
     }
 
     /// Copies the log's new records.
@@ -404,8 +437,7 @@ impl Shipper {
             None => Some(self.source.read_from(history.last().next())?),
         };
         let Some(mut log) = log else { return Ok(ShipOutcome::Lost) };
-        let snapshots = self.source.snapshots()?;
-        let gap_ends = gap_ends(&self.source, &snapshots, history.last())?;
+        let held = self.source.history(self.refused.as_ref())?;
         let mut end = ShipOutcome::Reached;
         // Whether the last record that was read is not part of the history.
         let mut is_beyond = false;
@@ -418,13 +450,21 @@ impl Shipper {
                         continue;
                     }
                     let last = history.last();
-                    if gap_ends.iter().any(|zxid| *zxid > last) {
+                    let later = held.snapshot.as_ref().filter(|file| file.zxid > last);
+                    let later = later
+                        .map(|file| format!("it ends with {last}, before {}", file.path.display()));
+                    // Without the mark, a running server may be about to log the rest.
+                    let is_final = self.unread == later
+                        || self.takes_all
+                        || held.base().counter() == 0
+                        || held.gap_end() > Some(last);
+                    if later.is_some() && is_final {
                         let why = format!("The server's log may have a gap after {last}");
                         end = ShipOutcome::Gap(why);
                         break;
                     }
                     let unread = is_at_end.err().map(|error| error.to_string());
-                    let unread = unread.or_else(|| later_snapshot(&self.source, &snapshots, last));
+                    let unread = unread.or(later).or(held.loss(last).map(|loss| loss.to_string()));
                     // A record that is being written is complete at the next poll.
                     if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
                         notes.push(format!("The server's log cannot be read on: {unread}"));
@@ -446,7 +486,7 @@ impl Shipper {
                 // Java's leaders may log a transaction twice.
                 continue;
             }
-            if !is_next(last, record.zxid, &snapshots, &gap_ends) {
+            if !is_next(last, record.zxid, &held) {
                 let next = record.zxid;
                 let has = if next.may_be_logged_after(last) { "may have" } else { "has" };
                 end = ShipOutcome::Gap(format!(
@@ -600,36 +640,14 @@ fn leads_on(before: Option<Zxid>, snapshot: Zxid, after: Option<Zxid>) -> bool {
     }
 }
 
-/// Whether `next` follows `last` in a log. A new epoch begins with 1 whatever came before, so there
-/// a snapshot in between shows that transactions are missing: the server got it from its leader.
-fn is_next(last: Zxid, next: Zxid, snapshots: &[ZxidFile], gap_ends: &[Zxid]) -> bool {
-    let within_epochs = snapshots.iter().map(|file| file.zxid).filter(|zxid| zxid.counter() != 0);
-    let mut ends = within_epochs.chain(gap_ends.iter().copied());
-    next.may_be_logged_after(last) && !ends.any(|zxid| last < zxid && zxid < next)
-}
-
-/// The snapshots after `last` that the log may never reach: the marked one, and those of an epoch's
-/// beginning. Java leaves no mark, so each of these may have come from a leader.
-fn gap_ends(
-    source: &SourceDirectories,
-    snapshots: &[ZxidFile],
-    last: Zxid,
-) -> Result<Vec<Zxid>, BackupError> {
-    let beginnings = snapshots.iter().filter(|file| file.zxid > last && file.zxid.counter() == 0);
-    let whole = beginnings.filter(|file| source.may_be_whole(file));
-    let marked = source.gap_end()?.filter(|zxid| *zxid > last);
-    Ok(whole.map(|file| file.zxid).chain(marked).collect())
-}
-
-/// Says so if a snapshot has transactions after `last`, the end of the log.
-fn later_snapshot(
-    source: &SourceDirectories,
-    snapshots: &[ZxidFile],
-    last: Zxid,
-) -> Option<String> {
-    let mut later = snapshots.iter().filter(|file| file.zxid > last && file.zxid.counter() != 0);
-    let file = later.rfind(|file| source.may_be_whole(file))?;
-    Some(format!("it ends before {}. Back up another member, or wait", file.path.display()))
+/// Whether nothing is missing between these transactions of a log.
+fn is_next(last: Zxid, next: Zxid, held: &History) -> bool {
+    match held.gap_between(last, next) {
+        Some(Gap::Certain | Gap::Marked) => false,
+        // Without a later snapshot, a start goes on here too.
+        Some(Gap::Possible) if held.base() > last => false,
+        Some(Gap::Possible) | None => next.may_be_logged_after(last),
+    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,8 @@ use crate::persistence::file_names::{
 };
 use crate::persistence::snap_stream::{SnapReader, is_valid_snapshot};
 use crate::persistence::{
-    LogRecord, LogTail, PersistenceError, SnapshotCheck, SnapshotTrailer, StreamMode, gap_end,
+    History, Listing, LogRecord, LogTail, PersistenceError, SnapshotCheck, SnapshotTrailer,
+    StreamMode,
 };
 use crate::proto::{Epoch, Zxid};
 
@@ -38,13 +39,19 @@ impl SourceDirectories {
         Ok(sort_data_dir(self.disk.as_ref(), &self.snap_dir, SNAPSHOT_FILE_PREFIX)?)
     }
 
-    /// The newest snapshot before which the log may lack transactions. Java leaves no such mark.
-    pub(super) fn gap_end(&self) -> Result<Option<Zxid>, BackupError> {
-        Ok(gap_end(self.disk.as_ref(), &self.log_dir)?)
+    /// What a start would load, if it skips the snapshot `broken`.
+    pub(super) fn history(&self, broken: Option<&(PathBuf, u64)>) -> Result<History, BackupError> {
+        let listing = Listing::read(self.disk.as_ref(), &self.log_dir, &self.snap_dir)?;
+        let is_broken = |file: &ZxidFile| {
+            broken.is_some_and(|(path, bytes)| {
+                *path == file.path && self.disk.length(path).ok() == Some(*bytes)
+            })
+        };
+        Ok(History::of(listing, |file| !is_broken(file) && self.may_be_whole(file)))
     }
 
     /// Whether the snapshot ends as a complete one does, or is there but cannot be read.
-    pub(super) fn may_be_whole(&self, snapshot: &ZxidFile) -> bool {
+    fn may_be_whole(&self, snapshot: &ZxidFile) -> bool {
         let is_valid = is_valid_snapshot(self.disk.as_ref(), &snapshot.path);
         is_valid.unwrap_or_else(|error| !is_gone(&error))
     }

@@ -1,6 +1,6 @@
 //! Tests of restoring a database from a simulated disk.
 
-use super::super::sim_disk::SimDisk;
+use super::super::sim_disk::{SimDisk, Unsynced};
 use super::super::testing::{FakeSource, FakeTree, entry};
 use super::*;
 
@@ -256,4 +256,26 @@ fn an_append_after_recovery_must_be_newer_than_what_was_recovered() {
     restore(&mut store).unwrap();
     assert!(matches!(store.append(&entry(9)), Err(PersistenceError::ZxidOrder { .. })));
     append(&mut store, [10]);
+}
+
+#[test]
+fn a_power_loss_before_the_first_transaction_is_no_loss_of_logs() {
+    for call in 0.. {
+        let disk = SimDisk::default();
+        let mut store = open(&disk);
+        restore(&mut store).unwrap();
+        save(&store, 5);
+        store.continue_after(Zxid(5)).unwrap();
+        disk.sync_dir(store.data_log_dir()).unwrap();
+        disk.fail_all_from(disk.calls() + call);
+        let logged = store.append(&entry(6)).and_then(|()| store.commit());
+        for left in [disk.after_kill(), disk.after_power_loss(Unsynced::Torn(20))] {
+            let mut store = open(&left);
+            restore(&mut store).unwrap();
+            assert_eq!(store.loss(), None, "call {call}");
+        }
+        if logged.is_ok() {
+            return assert!(call > 3);
+        }
+    }
 }

@@ -55,6 +55,16 @@ struct Server<'a> {
     /// transactions only, and those are never cut off.
     committed: Cell<Zxid>,
     clock_ms: Cell<i64>,
+    moments: RefCell<Vec<Moment>>,
+}
+
+/// The state after a transaction.
+#[derive(Debug)]
+struct Moment {
+    time_ms: i64,
+    zxid: Zxid,
+    digest: u64,
+    is_given_up: bool,
 }
 
 impl<'a> Server<'a> {
@@ -69,6 +79,7 @@ impl<'a> Server<'a> {
             digests: RefCell::default(),
             committed: Cell::new(Zxid(0)),
             clock_ms: Cell::new(1_000_000),
+            moments: RefCell::default(),
         }
     }
 
@@ -78,6 +89,8 @@ impl<'a> Server<'a> {
         self.disk = disk;
         (self.files, self.tree) = (RefCell::new(files), RefCell::new(tree));
         self.sessions = RefCell::new(sessions);
+        let last = self.last();
+        self.moments.get_mut().iter_mut().for_each(|it| it.is_given_up |= it.zxid > last);
     }
 
     fn last(&self) -> Zxid {
@@ -119,6 +132,7 @@ impl<'a> Server<'a> {
         tree.process_txn(&header, &txn, &mut NoWatches);
         let digest = tree.tree_digest();
         self.digests.borrow_mut().entry(zxid).or_default().push(digest);
+        self.moments.borrow_mut().push(Moment { time_ms: time, zxid, digest, is_given_up: false });
         let tree_digest = digest as i64;
         let entry = TxnLogEntry::new(header, txn, Some(TxnDigest { version: 2, tree_digest }));
         change_sessions(&mut self.sessions.borrow_mut(), &entry);
@@ -204,6 +218,21 @@ impl<'a> Server<'a> {
         let _ = self.files.borrow_mut().commit();
         observe(self);
         self.restart(self.disk.after_power_loss(Unsynced::Lost));
+    }
+
+    /// Loses the transactions after an exact snapshot. `observe` sees the files before and after that.
+    fn lose_logs(&mut self, mut observe: impl FnMut(&Server<'_>)) {
+        self.store_leaders_snapshot(true);
+        self.write_some(self.rng.roll(5));
+        observe(self);
+        self.disk = self.disk.after_kill();
+        let history = self.source().history(None).unwrap();
+        let old_snapshots = history.older_snapshots.iter().filter(|_| self.rng.roll(3) == 0);
+        for file in history.older_logs.iter().chain(&history.logs).chain(old_snapshots) {
+            self.disk.remove(&file.path).unwrap();
+        }
+        observe(self);
+        self.restart(self.disk.after_kill());
     }
 
     fn source(&self) -> SourceDirectories {
@@ -312,6 +341,28 @@ impl Backup {
         assert_eq!(restored.last_processed_zxid(), Zxid::new(epoch, 1));
     }
 
+    /// Restores some moments by their time. Returns how many it has got, and how many were refused.
+    fn check_times(&self, server: &Server<'_>) -> [usize; 2] {
+        let store = self.store();
+        let restore = |wanted, only| {
+            let point = RestorePoint::find(&store, wanted, only).ok()?;
+            Some(restored_tree::load(&store, &point).unwrap().0.tree_digest())
+        };
+        let mut counts = [0; 2];
+        for moment in server.moments.borrow().iter().rev().step_by(7) {
+            let has_it = |number| {
+                restore(RestoreSelector::Zxid(moment.zxid), Some(number)) == Some(moment.digest)
+            };
+            // The server may have given it up before the backup saw it.
+            if !moment.is_given_up || store.numbers().unwrap().into_iter().any(has_it) {
+                let restored = restore(RestoreSelector::Time(moment.time_ms), None);
+                assert!(restored.is_none_or(|digest| digest == moment.digest), "{moment:?}");
+                counts[usize::from(restored.is_none())] += 1;
+            }
+        }
+        counts
+    }
+
     /// Checks some of the states that the backup offers.
     fn check_some(&self, server: &Server<'_>) {
         for (number, manifest) in self.store().survey().unwrap().sound {
@@ -329,12 +380,12 @@ impl Backup {
     }
 }
 
-fn live(seed: u64) {
+fn live(seed: u64) -> [usize; 2] {
     let rng = SeededRng(Cell::new(seed));
     let mut server = Server::start(SimDisk::default(), &rng);
     let mut backup = Backup::new(None);
     for _ in 0..60 {
-        match rng.roll(20) {
+        match rng.roll(21) {
             0 | 1 => server.save(),
             2 => server.truncate(rng.roll(9)),
             3 => server.lose_power(|server| backup.poll(server, true)),
@@ -349,6 +400,9 @@ fn live(seed: u64) {
                 server.begin_epoch();
             }
             7..=11 => server.write_some(rng.roll(20)),
+            12 => {
+                server.lose_logs(|server| (0..rng.roll(3)).for_each(|_| backup.poll(server, true)))
+            }
             _ => backup.poll(&server, true),
         }
     }
@@ -373,14 +427,18 @@ fn live(seed: u64) {
         assert!(manifest.contains(*last), "history {number} had {last}");
     }
     backup.check_some(&server);
+    backup.check_times(&server)
 }
 
 #[test]
 fn every_state_of_the_backup_is_one_that_the_server_had() {
-    for seed in 0..12 {
-        let result = std::panic::catch_unwind(|| live(seed));
-        assert!(result.is_ok(), "seed {seed}");
-    }
+    let seeds = std::env::var("ZABKEEPER_ROUNDS").map_or(12, |text| text.parse().unwrap());
+    let lives = Vec::from_iter((0..seeds).map(|seed| {
+        std::panic::catch_unwind(|| live(seed)).unwrap_or_else(|_| panic!("seed {seed}"))
+    }));
+    let [restored, refused] = [0, 1].map(|at| lives.iter().map(|counts| counts[at]).sum::<usize>());
+    println!("{restored} restores by time were right, and {refused} were refused");
+    assert!(restored > 2 * refused);
 }
 
 #[test]
@@ -437,13 +495,6 @@ fn a_snapshot_has_to_fit_the_log_around_it() {
     // It may hold transactions that were cut off.
     check(5, 9, epoch + 1, false);
     check(5, epoch, epoch + 1, true);
-
-    let at = |zxid| ZxidFile { zxid: Zxid(zxid), path: PathBuf::new() };
-    assert!(is_next(Zxid(5), Zxid(6), &[], &[]) && !is_next(Zxid(5), Zxid(7), &[], &[]));
-    assert!(is_next(Zxid(5), Zxid(epoch + 1), &[at(3), at(5), at(epoch), at(epoch + 1)], &[]));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(9)], &[]));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[], &[Zxid(9)]));
-    assert!(!is_next(Zxid(5), Zxid(epoch + 1), &[at(epoch)], &[Zxid(epoch)]));
 }
 
 /// A place for backups on the real disk.
@@ -813,6 +864,31 @@ fn a_later_mark_does_not_make_a_snapshot_of_cut_transactions_usable() {
     server.apply(server.last().next());
     server.store_leaders_snapshot(true);
     let shipper = Shipper::new(server.source(), Backup::new(None).store(), None);
-    assert!(shipper.position_after(cut).unwrap().is_none());
-    assert!(shipper.position_after(server.last()).unwrap().is_some());
+    let held = server.source().history(None).unwrap();
+    assert!(shipper.position_after(cut, &held).unwrap().is_none());
+    assert!(shipper.position_after(server.last(), &held).unwrap().is_some());
+}
+
+#[test]
+fn a_backup_takes_the_snapshot_that_a_java_follower_has_got() {
+    for case in 0..4 {
+        let [is_following, is_idle] = [1, 2].map(|bit| case & bit != 0);
+        let rng = SeededRng(Cell::new(1));
+        let server = server_with_gap(&rng);
+        let mut backup = Backup::new(None);
+        if is_following {
+            backup.poll(&server, false);
+        }
+        server.store_leaders_snapshot(true);
+        for mark in ["gapBefore.28", "awaitsFirstTxn"] {
+            server.disk.remove(&server.source().log_dir.join(mark)).unwrap();
+        }
+        if !is_idle {
+            server.begin_epoch();
+        }
+        backup.poll(&server, false);
+        backup.poll(&server, false);
+        assert!(backup.shipper.as_ref().unwrap().is_current(), "case {case}");
+        backup.check(&server, 1 + u32::from(is_following), server.last());
+    }
 }
