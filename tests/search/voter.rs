@@ -144,6 +144,7 @@ impl Voter {
         }
         let own = OwnHistory {
             has_lost_logs: false,
+            epoch_in_file: Epoch(0),
             learner_type: LearnerType::Participant,
             last_logged_zxid: self.disk.last_zxid,
             current_epoch: self.disk.current_epoch,

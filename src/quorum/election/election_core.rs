@@ -172,6 +172,7 @@ impl ElectionCore {
         let rounds = &mut self.rounds;
         let is_looking = n.vote.state == ServerState::Looking;
         self.deferred.remove(&n.sid);
+        guards::outvote_shorter_history(rounds, view, &n.vote);
         let is_for_lost_history = guards::is_for_lost_history(rounds, &n.vote);
         let must_wait = is_looking
             && guards::voter_with_more(rounds, view, others, n.vote.candidate()).is_some();

@@ -8,7 +8,7 @@
 use super::known_histories::{VoterHistory, history_end};
 use crate::proto::Zxid;
 use crate::zab::election::{ElectionView, OwnHistory, Phase, Rounds};
-use crate::zab::{Candidate, Vote};
+use crate::zab::{Candidate, ServerState, Vote};
 
 /// The longest notification timeout of a voter without data, while it waits to hear all others.
 pub const EMPTY_VOTER_ASK_MS: u64 = 800;
@@ -20,6 +20,17 @@ pub(crate) fn is_for_lost_history(rounds: &Rounds, vote: &Vote) -> bool {
     // The start of an epoch is in no log, so a restart forgets that zxid without any loss.
     let zxid = if vote.zxid.counter() == 0 { last_logged_zxid } else { vote.zxid };
     vote.id == rounds.my_id() && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
+}
+
+/// A server without its logs votes with its snapshot's epoch, so that a longer history wins. Java does
+/// not do that, and would win with a shorter one. Against such a vote this server votes as Java does.
+pub(crate) fn outvote_shorter_history(rounds: &mut Rounds, view: &ElectionView, vote: &Vote) {
+    let own = rounds.own();
+    let wins_by_that = own.current_epoch < vote.peer_epoch && vote.peer_epoch <= own.epoch_in_file;
+    let is_shorter = (Zxid(0)..rounds.init_zxid()).contains(&vote.zxid);
+    if wins_by_that && is_shorter && vote.state == ServerState::Looking {
+        rounds.restart_with_epoch(view, own.epoch_in_file);
+    }
 }
 
 /// Observers have no vote to withhold, and their zxid is negative.

@@ -285,7 +285,13 @@ fn election_start(
     let has_lost_logs = peer.epochs().has_lost_logs();
     let has_data = current_epoch > Epoch(0) && !has_lost_logs;
     ElectionStart {
-        own: OwnHistory { learner_type, last_logged_zxid, current_epoch, has_lost_logs },
+        own: OwnHistory {
+            learner_type,
+            last_logged_zxid,
+            current_epoch,
+            has_lost_logs,
+            epoch_in_file: peer.epochs().epoch_in_file(),
+        },
         silent,
         committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
         has_served: memory.has_served(),
@@ -304,6 +310,9 @@ fn look_for_leader(
     peer.start_election();
     match roles.look_for_leader(start, every_second) {
         Some(vote) => {
+            if vote.id == peer.my_id() {
+                peer.epochs().elected_with(vote.peer_epoch);
+            }
             peer.state().log();
             peer.state().set_current_vote(vote);
         }

@@ -37,6 +37,8 @@ pub struct EpochFiles {
     /// Updated after the file is durable.
     current: AtomicI64,
     accepted: AtomicI64,
+    /// `currentEpoch` at the start. The file never falls below it, although `current` may.
+    stored: Epoch,
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
     has_lost_logs: AtomicBool,
@@ -59,6 +61,7 @@ impl EpochFiles {
             snap_dir: snap_dir.to_owned(),
             current: AtomicI64::new(current.at_start.0),
             accepted: AtomicI64::new(accepted.at_start.0),
+            stored: current.at_start,
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
             has_lost_logs: AtomicBool::new(false),
             activated_config: ActivatedConfig::load(snap_dir)?,
@@ -85,7 +88,9 @@ impl EpochFiles {
     /// it may be either one.
     pub fn set_current_epoch(&self, epoch: Epoch) -> io::Result<()> {
         assert!(epoch >= self.current_epoch(), "currentEpoch would fall to {epoch}");
-        write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
+        if epoch >= self.stored {
+            write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
+        }
         self.current.store(epoch.0, Ordering::Release);
         Ok(())
     }
@@ -99,15 +104,21 @@ impl EpochFiles {
     }
 
     /// Called at a start without the logs after `snapshot`. `currentEpoch` promises the history that its
-    /// epoch began with, and would win against a voter that has more.
-    pub(super) fn fall_back_to(&self, snapshot: Zxid) -> io::Result<()> {
-        let epoch = snapshot.epoch().max(Epoch(0));
-        if epoch < self.current_epoch() {
-            write(&self.snap_dir, CURRENT_EPOCH_FILE, epoch.0)?;
-            self.current.store(epoch.0, Ordering::Release);
-        }
+    /// epoch began with, and would win against a voter that has more. The file stays as it is, because
+    /// the logs may come back.
+    pub(super) fn fall_back_to(&self, snapshot: Zxid) {
+        self.current.fetch_min(snapshot.epoch().0.max(0), Ordering::AcqRel);
         self.has_lost_logs.store(true, Ordering::Release);
-        Ok(())
+    }
+
+    /// The epoch in the file, which is later than the current one after a loss of logs.
+    pub fn epoch_in_file(&self) -> Epoch {
+        self.stored.max(self.current_epoch())
+    }
+
+    /// Called when this server has won an election, perhaps with the epoch in the file.
+    pub(crate) fn elected_with(&self, epoch: Epoch) {
+        self.current.fetch_max(epoch.min(self.stored).0, Ordering::AcqRel);
     }
 
     /// Whether this server has started without its logs, and has had no leader since.

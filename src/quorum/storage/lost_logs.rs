@@ -31,7 +31,7 @@ pub fn load_epochs(files: &FileTxnSnapLog, last_logged: Zxid) -> io::Result<Epoc
         }
     }
     let epochs = EpochFiles::load(files.snap_dir(), last_logged)?;
-    epochs.fall_back_to(last_logged)?;
+    epochs.fall_back_to(last_logged);
     Ok(epochs)
 }
 

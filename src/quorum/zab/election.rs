@@ -54,8 +54,10 @@ pub struct OwnHistory {
     /// -1 if its data directory has no database, so that it may not choose.
     pub last_logged_zxid: Zxid,
     pub current_epoch: Epoch,
-    /// Whether it may have acknowledged more than that. Only the guards read this.
+    /// Whether it may have acknowledged more than that. Only the guards read this and the next.
     pub has_lost_logs: bool,
+    /// Its epoch before that loss.
+    pub epoch_in_file: Epoch,
 }
 
 /// The vote of the server `sid`, with its round and the state of that server.
@@ -473,6 +475,12 @@ impl Rounds {
         self.vote_set.clear();
         self.begin_round(view, round, None);
         self.await_notification();
+    }
+
+    /// Begins the next round, in which this server offers its history with this epoch.
+    pub(crate) fn restart_with_epoch(&mut self, view: &ElectionView, epoch: Epoch) {
+        self.own.current_epoch = epoch;
+        self.restart_in_round(view, self.logical_clock.wrapping_add(1));
     }
 
     /// `case LOOKING` in this round or a later one, for a candidate that this server must not vote for.

@@ -16,15 +16,19 @@ fn start_with_snapshots(voters: [Target; 3]) -> Option<Cluster> {
     let mut cluster = setup.is_possible().then(|| Cluster::prepare(&setup))?;
     start_with_leader_3(&mut cluster);
     create_children(&mut cluster.node(3).session(), "/old", 5);
+    restart_for_snapshots(&mut cluster);
+    Some(cluster)
+}
+
+fn restart_for_snapshots(cluster: &mut Cluster) {
     let last = cluster.await_same_logs(&[1, 2, 3]);
     cluster.ids().for_each(|id| cluster.node(id).pause());
     cluster.ids().for_each(|id| cluster.node_mut(id).kill());
-    start_with_leader_3(&mut cluster);
-    for id in cluster.ids().filter(|id| voters[id - 1] == Z) {
+    start_with_leader_3(cluster);
+    for id in cluster.ids().filter(|id| cluster.node(*id).target() == Z) {
         let snapshot = cluster.node(id).version_dir().join(format!("snapshot.{:x}", last.0));
         cluster.await_that("a snapshot", || snapshot.exists().then_some(()));
     }
-    Some(cluster)
 }
 
 fn lose_logs(cluster: &mut Cluster, id: usize) {
@@ -61,16 +65,65 @@ fn followers_without_logs_wait_for_their_paused_leader() {
 }
 
 #[test]
-fn followers_with_emptied_logs_wait_for_their_paused_leader() {
+fn followers_with_emptied_logs_refuse_to_start_and_name_the_repair() {
     let mut cluster = start_with_snapshots([Z; 3]).unwrap();
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.await_same_logs(&[1, 2, 3]);
+    cluster.ids().for_each(|id| cluster.node(id).pause());
+    for id in [1, 2] {
+        cluster.node_mut(id).kill();
+        let dir = cluster.node(id).txn_log_dir();
+        let files = shell(&dir, "truncate -s 0 log.* && ls");
+        cluster.spawn(id);
+        cluster.node(id).await_log("remove the empty logs");
+        cluster.node_mut(id).await_end().unwrap();
+        assert_eq!(shell(&dir, "ls && rm log.*"), files);
+    }
+    check_wait_for_3(&mut cluster);
+}
+
+#[test]
+fn followers_whose_logs_end_before_their_snapshot_wait_for_their_paused_leader() {
+    let mut cluster = start_with_snapshots([Z; 3]).unwrap();
+    create_children(&mut cluster.node(3).session(), "/middle", 5);
+    restart_for_snapshots(&mut cluster);
     create_children(&mut cluster.node(3).session(), "/new", 20);
     cluster.ids().for_each(|id| cluster.node(id).pause());
     for id in [1, 2] {
         cluster.node_mut(id).kill();
-        // A start removes the empty logs that it reads, but not an older one.
-        shell(&cluster.node(id).txn_log_dir(), "truncate -s 0 log.* log.1");
+        shell(&cluster.node(id).txn_log_dir(), "rm $(ls log.* | tail -n +2)");
     }
     check_wait_for_3(&mut cluster);
+}
+
+#[test]
+fn without_any_log_the_newest_snapshot_wins_also_against_java() {
+    let Some(mut cluster) = start_with_snapshots([J, Z, Z]) else { return };
+    cluster.ids().for_each(|id| cluster.node(id).pause());
+    cluster.ids().for_each(|id| lose_logs(&mut cluster, id));
+    cluster.spawn(1);
+    cluster.node(1).await_log("New election");
+    cluster.start_all();
+    assert_children(&cluster, "/old", 5);
+}
+
+#[test]
+fn a_start_without_the_log_disk_leaves_the_way_back_to_java_open() {
+    let Some(mut cluster) = start_with_snapshots([J, Z, Z]) else { return };
+    create_children(&mut cluster.node(1).session(), "/new", 20);
+    cluster.stop_all();
+    let logs = cluster.node(1).txn_log_dir();
+    let epoch = cluster.node(1).epoch("currentEpoch");
+    shell(&logs, "mkdir ../away && mv log.* ../away");
+    cluster.node_mut(1).set_target(Z);
+    cluster.spawn(1);
+    cluster.node(1).await_log(WARNING);
+    cluster.node_mut(1).stop();
+    assert_eq!(cluster.node(1).epoch("currentEpoch"), epoch);
+    shell(&logs, "mv ../away/* .");
+    cluster.node_mut(1).set_target(J);
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
 }
 
 #[test]
@@ -138,4 +191,22 @@ fn a_voter_without_the_snapshot_that_its_leader_sent_does_not_win() {
     shell(&cluster.node(1).version_dir(), line);
     cluster.start_all();
     assert_children(&cluster, "/new", 20);
+}
+
+#[test]
+fn no_start_replays_across_the_gap_of_a_leaders_snapshot() {
+    let setup = ClusterSetup::new(&[Z; 3]).property("zookeeper.forceSnapshotSync=true");
+    let mut cluster = Cluster::prepare(&setup.property("zookeeper.digest.enabled=false"));
+    start_with_leader_3(&mut cluster);
+    create_children(&mut cluster.node(1).session(), "/old", 5);
+    cluster.node_mut(1).stop();
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.restart(3);
+    cluster.start_node(1);
+    create_children(&mut cluster.node(1).session(), "/later", 5);
+    cluster.node_mut(1).stop();
+    shell(&cluster.node(1).version_dir(), "truncate -s 100 $(ls snapshot.?00000000 | tail -n 1)");
+    cluster.spawn(1);
+    cluster.node(1).await_log("the snapshot that covers them is unreadable");
+    assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(1));
 }

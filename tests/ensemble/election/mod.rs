@@ -149,6 +149,7 @@ impl TestPeer {
     pub fn history(&self) -> ElectionStart {
         let own = OwnHistory {
             has_lost_logs: false,
+            epoch_in_file: Epoch(0),
             learner_type: self.membership().learner_type(),
             last_logged_zxid: Zxid(self.zxid.load(Ordering::SeqCst)),
             current_epoch: Epoch(self.epoch.load(Ordering::SeqCst)),

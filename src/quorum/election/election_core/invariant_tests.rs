@@ -54,6 +54,7 @@ fn start(random: &mut SplitMix64) -> ElectionStart {
             last_logged_zxid: Zxid(number(random)),
             current_epoch: Epoch(number(random)),
             has_lost_logs: random.is_one_in(4),
+            epoch_in_file: Epoch(2),
         },
         committed: random.one_of(&[None, Some(Zxid(1))]),
         has_served: random.is_one_in(2),

@@ -394,6 +394,7 @@ impl World {
         let starts = histories.iter().map(|(zxid, epoch, _)| ElectionStart {
             own: OwnHistory {
                 has_lost_logs: false,
+                epoch_in_file: Epoch(0),
                 learner_type: LearnerType::Participant,
                 last_logged_zxid: Zxid(*zxid),
                 current_epoch: Epoch(*epoch),

@@ -9,6 +9,7 @@ use crate::zab::testing::{observers_and_voters, voters};
 
 const OWN: OwnHistory = OwnHistory {
     has_lost_logs: false,
+    epoch_in_file: Epoch(0),
     learner_type: LearnerType::Participant,
     last_logged_zxid: Zxid(5),
     current_epoch: Epoch(1),

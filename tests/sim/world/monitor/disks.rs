@@ -21,8 +21,9 @@ pub struct Durable {
     pub current_epoch: Epoch,
     /// From the loss of `dataLogDir` until the server has a log again.
     pub has_lost_logs: bool,
-    /// Whether `currentEpoch` still has the value from before that loss, which counts for nothing.
-    has_outdated_epoch: bool,
+    /// `currentEpoch` at that loss. It promises no history any more.
+    outdated_epoch: Epoch,
+    epoch_in_file: Epoch,
     activated_config: Zxid,
     /// The version in `.dynamic.next`, durable or not; 0 without the file.
     pub next_config: Zxid,
@@ -64,7 +65,10 @@ impl Disks {
             stored::lacks_logs(disk, &self.log_dir) && stored::number(disk, "acceptedEpoch")? > 0;
         let durable = &mut self.servers.entry(sid).or_default().0;
         durable.has_lost_logs = has_lost_logs;
-        durable.has_outdated_epoch = has_lost_logs;
+        if has_lost_logs {
+            // A process that was killed before the loss may have left an epoch that is not durable yet.
+            durable.outdated_epoch = Epoch(stored::number_in(View::Live, disk, "currentEpoch")?);
+        }
         self.read(sid, disk, history).map(drop)
     }
 
@@ -78,22 +82,24 @@ impl Disks {
         let (durable, logs) = self.servers.entry(sid).or_default();
         let newest_snapshot = stored::newest_snapshot(disk, stored::SNAPSHOTS).unwrap_or_default();
         let in_file = Epoch(stored::number(disk, "currentEpoch")?);
-        // A process that was killed before the loss may have left an epoch that is not durable yet.
-        let unsynced = || stored::number_in(View::Live, disk, "currentEpoch").map(Epoch);
-        let has_outdated_epoch =
-            durable.has_outdated_epoch && in_file.max(unsynced()?) > newest_snapshot.epoch();
         let end = logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end);
         // A log without a transaction does not count, because a start removes it.
         let has_lost_logs = durable.has_lost_logs
             && end <= newest_snapshot
             && !stored::needs_no_log(disk, &self.log_dir);
+        let has_outdated_epoch = has_lost_logs && in_file <= durable.outdated_epoch;
         let new = Durable {
             end,
             newest_snapshot,
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
-            current_epoch: if has_outdated_epoch { newest_snapshot.epoch() } else { in_file },
+            current_epoch: if has_outdated_epoch {
+                newest_snapshot.epoch().min(in_file)
+            } else {
+                in_file
+            },
             has_lost_logs,
-            has_outdated_epoch,
+            outdated_epoch: durable.outdated_epoch,
+            epoch_in_file: in_file,
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
             next_config: version_in(&java::text(disk, java::NEXT)),
         };
@@ -103,16 +109,13 @@ impl Disks {
     pub fn refresh(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         let (old, new) = self.read(sid, disk, history)?;
         let Durable { end, current_epoch: epoch, .. } = new;
-        // Each start without logs falls back to the snapshot's epoch, also after an interrupted
-        // synchronisation. A complete one leaves a log or a mark before its acknowledgement.
-        let falls_back = old.has_lost_logs && epoch == new.newest_snapshot.epoch();
         require!(
-            new.accepted_epoch >= old.accepted_epoch && (epoch >= old.current_epoch || falls_back),
+            new.accepted_epoch >= old.accepted_epoch && new.epoch_in_file >= old.epoch_in_file,
             "epochs-never-fall",
             "{old:?} becomes {new:?}"
         );
         // Only at this moment: a later leader may cut off what this epoch has not committed.
-        if epoch > old.current_epoch {
+        if epoch > old.current_epoch.max(new.outdated_epoch) {
             if !history.has_leader(epoch) {
                 // It has told no learner yet.
                 history.elect(epoch, sid, Durable { current_epoch: old.current_epoch, ..new })?;
