@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
-use super::stream_mode::StreamMode;
+use super::snapshot::stream_mode::StreamMode;
 use crate::proto::Zxid;
 
 /// The first part of a log's name.
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn of_several_logs_with_a_zxid_the_one_with_the_plain_name_counts() {
-        let disk = super::super::sim_disk::SimDisk::default();
+        let disk = super::super::disk::sim_disk::SimDisk::default();
         let dir = Path::new("/d");
         disk.create_dir_all(dir).unwrap();
         for name in ["log.0a", "log.A", "log.a", "log.a.bak", "log.b.bak"] {

@@ -28,13 +28,13 @@ use byteorder::{BigEndian, ReadBytesExt};
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{SNAPSHOT_FILE_PREFIX, ZxidFile, make_snapshot_name, sort_data_dir};
-use super::loss_marks::mark_gap;
-use super::own_files::{FileChange, OwnFiles};
+use super::history::loss_marks::mark_gap;
+use super::history::own_files::{FileChange, OwnFiles};
 use super::snap_stream::{
     SEAL_BYTES, SnapReader, SnapWriter, is_valid_snapshot, seal, verify_last_seal,
 };
-use super::stream_mode::StreamMode;
-use super::sync_pace::Pace;
+use super::snapshot::stream_mode::StreamMode;
+use super::snapshot::sync_pace::Pace;
 use crate::common::sync::{Mutex, Rank};
 use crate::jute::{Input, Jute, OutputExt};
 use crate::proto::file::{FILE_VERSION, FileHeader, SNAP_MAGIC};
@@ -475,7 +475,7 @@ fn is_sealed(checksum: u32, rest: &[u8], end: usize) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::sim_disk::SimDisk;
+    use super::super::disk::sim_disk::SimDisk;
     use super::super::testing::{FakeSource, FakeTree, sim_dir};
     use super::*;
 

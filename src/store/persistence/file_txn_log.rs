@@ -32,14 +32,14 @@ use std::time::{Duration, Instant};
 use super::disk::{Disk, LogFile};
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, ZxidFile, find_logs, make_log_name};
-use super::log_end::BATCH_RECORDS_MAX;
-use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
-use super::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
-use super::log_records::{LogRecords, put_record};
-use super::loss_marks::unmark_no_log;
-use super::own_files::{OPEN, OwnFile, OwnFiles};
-use super::recent_records::RecentRecords;
-use super::sync_mark::{self, MARK_BYTES};
+use super::history::loss_marks::unmark_no_log;
+use super::history::own_files::{OPEN, OwnFile, OwnFiles};
+use super::txn_log::log_end::BATCH_RECORDS_MAX;
+use super::txn_log::log_index::{LogIndex, LogPosition, SPACING_BYTES};
+use super::txn_log::log_reader::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES};
+use super::txn_log::log_records::{LogRecords, put_record};
+use super::txn_log::recent_records::RecentRecords;
+use super::txn_log::sync_mark::{self, MARK_BYTES};
 use super::txn_log_iterator::TxnLogIterator;
 use crate::common::gather_buffer::GatherBuffer;
 use crate::jute::Jute;
@@ -509,8 +509,8 @@ fn finish(mut log: OpenLog) {
 
 #[cfg(test)]
 mod tests {
+    use super::super::disk::real_disk::RealDisk;
     use super::super::file_names::sort_data_dir;
-    use super::super::real_disk::RealDisk;
     use super::super::testing::{entry, entry_of, log_in, sim_dir, zxids};
     use super::*;
     use crate::jute::OutputExt;
@@ -552,7 +552,7 @@ mod tests {
 
     #[test]
     fn what_is_committed_is_durable_also_across_rolls() {
-        use super::super::sim_disk::Unsynced;
+        use super::super::disk::sim_disk::Unsynced;
         let (sim, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         log.append(&entry(1)).unwrap();
@@ -567,7 +567,7 @@ mod tests {
 
     #[test]
     fn a_long_run_of_appends_is_synced_in_between() {
-        use super::super::sim_disk::Unsynced;
+        use super::super::disk::sim_disk::Unsynced;
         let (sim, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         (1..=2500).for_each(|zxid| log.append(&entry(zxid)).unwrap());

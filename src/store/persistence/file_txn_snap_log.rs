@@ -28,19 +28,19 @@ use super::file_snap::{
     FileSnap, Sessions, SnapshotInfo, SnapshotSink, SnapshotSource, SnapshotTrailer,
 };
 use super::file_txn_log::{CommitReport, FileTxnLog, TxnLogOptions};
-use super::hidden_gap::GapCheck;
-use super::listing::Listing;
-use super::log_feed::LogFeed;
-use super::log_index::LogIndex;
-use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
-use super::log_records::LogRecords;
-use super::log_since_snapshot::LogSinceSnapshot;
-use super::loss_marks::unmark_unsaved;
-use super::own_files::OwnFiles;
-use super::restore_marks::check_restored;
-use super::rules::{History, Loss};
-use super::stream_mode::StreamMode;
-use super::sync_mark;
+use super::history::hidden_gap::GapCheck;
+use super::history::listing::Listing;
+use super::history::loss_marks::unmark_unsaved;
+use super::history::own_files::OwnFiles;
+use super::history::restore_marks::check_restored;
+use super::history::rules::{History, Loss};
+use super::snapshot::stream_mode::StreamMode;
+use super::txn_log::log_feed::LogFeed;
+use super::txn_log::log_index::LogIndex;
+use super::txn_log::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
+use super::txn_log::log_records::LogRecords;
+use super::txn_log::log_since_snapshot::LogSinceSnapshot;
+use super::txn_log::sync_mark;
 use super::txn_log_iterator::TxnLogIterator;
 use crate::proto::{TxnDigest, TxnLogEntry, Zxid};
 use crate::tree::{DataTree, ZxidDigest};
@@ -92,7 +92,7 @@ pub trait RestoreTarget: SnapshotSink {
     /// the tree is empty, `zxid` is 0 or -1.
     fn snapshot_loaded(&mut self, zxid: Zxid, digest: Option<ZxidDigest>);
     /// Applies a transaction that the snapshot may already hold, as
-    /// [`apply_txn`](super::apply_txn()) does: to the tree and to `sessions`. Advances the last
+    /// [`apply_txn`](super::history::apply_txn()) does: to the tree and to `sessions`. Advances the last
     /// processed zxid, and compares the digests.
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions);
     /// Called after the last transaction of the logs.

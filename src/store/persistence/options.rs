@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::file_txn_log::TxnLogOptions;
 use super::file_txn_snap_log::SnapLogOptions;
-use super::stream_mode::StreamMode;
+use super::snapshot::stream_mode::StreamMode;
 use crate::common::config::{SnapshotCompression, StorageSettings};
 
 /// The settings of the data directory. `is_lost_tail_fatal` is the field of this name.

@@ -6,7 +6,7 @@
 //! to be read.
 //!
 //! A purge removes files under the lock of the snapshots' directory, as a learner
-//! [replaces](super::replaced) them. Otherwise it could remove the snapshot that a cut falls back
+//! [replaces](super::history::replaced) them. Otherwise it could remove the snapshot that a cut falls back
 //! to, or one from a leader that is older than those which it replaces.
 
 use std::path::{Path, PathBuf};
@@ -16,10 +16,10 @@ use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, sort_data_dir};
 use super::file_snap::FileSnap;
-use super::listing::Listing;
-use super::replaced_sets::{removable_sets, remove_empty_sets};
-use super::rules::History;
-use super::stream_mode::StreamMode;
+use super::history::listing::Listing;
+use super::history::replaced_sets::{removable_sets, remove_empty_sets};
+use super::history::rules::History;
+use super::snapshot::stream_mode::StreamMode;
 
 /// The lowest number of snapshots to keep.
 pub const RETAIN_COUNT_MIN: usize = 3;
@@ -103,8 +103,8 @@ fn find_purgeable(
 
 #[cfg(test)]
 mod tests {
+    use super::super::disk::sim_disk::SimDisk;
     use super::super::file_snap::Sessions;
-    use super::super::sim_disk::SimDisk;
     use super::super::testing::{FakeSource, FakeTree, entry, log_in, sim_dir};
     use super::*;
     use crate::proto::Zxid;

@@ -23,9 +23,9 @@ use simd_adler32::Adler32;
 use super::disk::{Disk, InputFile, OutputFile, read_full};
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{SNAPSHOT_FILE_PREFIX, zxid_from_name};
-use super::read_ahead::{self, ReadAhead};
-use super::stream_mode::StreamMode;
-use super::sync_pace::{Pace, SyncSteps};
+use super::snapshot::read_ahead::{self, ReadAhead};
+use super::snapshot::stream_mode::StreamMode;
+use super::snapshot::sync_pace::{Pace, SyncSteps};
 use crate::jute::OutputExt;
 
 /// The number of bytes to write at once.
@@ -555,7 +555,7 @@ fn read_up_to(source: &mut impl Read, out: &mut [u8]) -> io::Result<usize> {
 mod tests {
     use std::path::PathBuf;
 
-    use super::super::sim_disk::SimDisk;
+    use super::super::disk::sim_disk::SimDisk;
     use super::*;
 
     const MODES: [StreamMode; 3] = [StreamMode::Checked, StreamMode::Gzip, StreamMode::Snappy];

@@ -5,12 +5,12 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::apply_txn::change_sessions;
 use super::disk::Disk;
+use super::disk::sim_disk::SimDisk;
 use super::file_snap::{Sessions, SnapshotSink, SnapshotSource, SnapshotTrailer};
 use super::file_txn_log::{FileTxnLog, TxnLogOptions};
 use super::file_txn_snap_log::RestoreTarget;
-use super::sim_disk::SimDisk;
+use super::history::apply_txn::change_sessions;
 use super::snap_stream::SnapReader;
 use crate::jute::OutputExt;
 use crate::proto::txn::{CreateTxn, SetDataTxn};

@@ -3,7 +3,7 @@
 //! Deliberate differences: Java silently ends a file at a missing trailer byte, whatever follows.
 //! Here one rule covers every unreadable record. If a crash can have left it, it is a torn tail,
 //! reported in [`TxnLogIterator::torn_tails`] so that recovery can cut it off. Everything else is
-//! an error that names the place. See [`log_end`](super::log_end). Files without a whole header
+//! an error that names the place. See [`log_end`](super::txn_log::log_end). Files without a whole header
 //! hold no transaction and count as absent (ZOOKEEPER-2332); Java refuses older ones.
 
 use std::collections::VecDeque;
@@ -13,9 +13,9 @@ use std::sync::Arc;
 use super::disk::Disk;
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, ZxidFile, find_logs, log_files_from};
-use super::log_end::LogEnd;
-use super::log_index::{LogIndex, LogPosition, SPACING_BYTES};
-use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
+use super::txn_log::log_end::LogEnd;
+use super::txn_log::log_index::{LogIndex, LogPosition, SPACING_BYTES};
+use super::txn_log::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use crate::jute::{Input, Jute};
 use crate::proto::file::{FileHeader, TXNLOG_MAGIC};
 use crate::proto::{TxnHeader, TxnLogEntry, Zxid};

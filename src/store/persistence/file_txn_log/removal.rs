@@ -8,8 +8,8 @@ use super::{FileTxnLog, TxnLogOptions};
 use crate::persistence::disk::LogFile;
 use crate::persistence::error::{AtPath, PersistenceError};
 use crate::persistence::file_names::{ZxidFile, find_logs, make_log_name};
-use crate::persistence::own_files::{OPEN, OwnFile};
-use crate::persistence::sync_mark::MARK_BYTES;
+use crate::persistence::history::own_files::{OPEN, OwnFile};
+use crate::persistence::txn_log::sync_mark::MARK_BYTES;
 use crate::proto::Zxid;
 
 impl FileTxnLog {

@@ -1,6 +1,6 @@
 //! Tests of restoring a database from a simulated disk.
 
-use super::super::sim_disk::{SimDisk, Unsynced};
+use super::super::disk::sim_disk::{SimDisk, Unsynced};
 use super::super::testing::{FakeSource, FakeTree, entry};
 use super::*;
 

@@ -1,12 +1,12 @@
 //! Tests reading through the files of a directory. The tests of `log_end` cover the end of a file.
 
+use super::super::disk::real_disk::RealDisk;
+use super::super::disk::sim_disk::SimDisk;
 use super::super::file_txn_log::{FileTxnLog, TxnLogOptions};
-use super::super::log_reader::WINDOW_BYTES;
-use super::super::log_survey::survey_log;
-use super::super::log_tail::LogTail;
-use super::super::real_disk::RealDisk;
-use super::super::sim_disk::SimDisk;
 use super::super::testing::{entry, entry_of, log_in, sim_dir, zxids};
+use super::super::txn_log::log_reader::WINDOW_BYTES;
+use super::super::txn_log::log_survey::survey_log;
+use super::super::txn_log::log_tail::LogTail;
 use super::*;
 
 /// One file with the transactions 1 to `count`, and the end of each record.

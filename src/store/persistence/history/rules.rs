@@ -1,0 +1,193 @@
+//! Decides what a data directory holds. It is pure: callers tell it what they have read in the files.
+//!
+//! The start, a DIFF from the disk, TRUNC, the purge, the backup and the rehearsal all ask it. The
+//! doctor runs the start. `docs/internals/storage.md` begins with these rules.
+
+use std::fmt;
+
+use super::listing::{Listing, Marks};
+use crate::persistence::file_names::{ZxidFile, log_files_from};
+use crate::proto::Zxid;
+
+/// A snapshot, the logs after it, and the other files. Each list is sorted by zxid.
+#[derive(Debug, Clone)]
+pub struct History {
+    /// The newest usable one.
+    pub snapshot: Option<ZxidFile>,
+    /// The log that may hold the snapshot's last transaction, and all later ones.
+    pub logs: Vec<ZxidFile>,
+    pub older_snapshots: Vec<ZxidFile>,
+    pub older_logs: Vec<ZxidFile>,
+    /// The newer snapshots, which are not usable.
+    skipped: Vec<ZxidFile>,
+    marks: Marks,
+}
+
+/// Why transactions may be missing between two that follow each other in the logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Gap {
+    /// A snapshot is named after the start of an epoch in between. A leader may have sent it.
+    Possible,
+    /// The mark of a gap lies in between, without its snapshot. A restore may have left it behind.
+    Marked,
+    /// A snapshot has what is in between.
+    Certain,
+}
+
+/// Why transactions may be missing at the end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Loss {
+    /// The files end before this unreadable snapshot.
+    UnreadableSnapshot(ZxidFile),
+    /// They end before this mark of 0.5.0.
+    Unsaved(ZxidFile),
+    /// They end before the snapshot that this mark of a gap names.
+    MissingSnapshot(ZxidFile),
+    /// No log reaches the snapshot of this zxid, so nobody knows what followed it.
+    NoLog(Zxid),
+}
+
+impl History {
+    /// Asks `is_usable` about one snapshot after the other, newest first, until it agrees.
+    pub fn of(listing: Listing, is_usable: impl FnMut(&ZxidFile) -> bool) -> History {
+        let Listing { snapshots: mut older_snapshots, logs: mut older_logs, marks } = listing;
+        let usable = older_snapshots.iter().rposition(is_usable);
+        let skipped = older_snapshots.split_off(usable.map_or(0, |place| place + 1));
+        let snapshot = older_snapshots.pop();
+        // A log may hold transactions after the snapshot although its name is below it.
+        let base = snapshot.as_ref().map_or(Zxid::NONE, |file| file.zxid);
+        let logs = older_logs.split_off(older_logs.len() - log_files_from(&older_logs, base).len());
+        History { snapshot, logs, older_snapshots, older_logs, skipped, marks }
+    }
+
+    /// The zxid of the snapshot; 0 without one.
+    pub fn base(&self) -> Zxid {
+        self.snapshot.as_ref().map_or(Zxid(0), |file| file.zxid)
+    }
+
+    /// Usable or not.
+    pub fn all_snapshots(&self) -> impl Iterator<Item = &ZxidFile> {
+        self.older_snapshots.iter().chain(&self.snapshot).chain(&self.skipped)
+    }
+
+    /// The logs may lack transactions before this zxid. Java leaves no such mark.
+    pub fn gap_end(&self) -> Option<Zxid> {
+        self.marks.gap_before.as_ref().map(|mark| mark.zxid)
+    }
+
+    /// What the names tell of the transactions between two logged ones. Their own zxids tell nothing
+    /// at the start of an epoch, because its counter begins at 1 whatever came before.
+    pub fn gap_between(&self, last: Zxid, next: Zxid) -> Option<Gap> {
+        if next <= last.next() {
+            return None;
+        }
+        let is_between = |zxid: &Zxid| last < *zxid && *zxid < next;
+        let named = || self.all_snapshots().map(|file| file.zxid).filter(is_between);
+        let marked = self.gap_end().filter(is_between);
+        if named().any(|zxid| zxid.counter() != 0 || Some(zxid) == marked) {
+            return Some(Gap::Certain);
+        }
+        marked.map(|_| Gap::Marked).or(named().next().map(|_| Gap::Possible))
+    }
+
+    /// What is missing if the logs end with `logged`, which is `Zxid::NONE` if they hold nothing.
+    pub fn loss(&self, logged: Zxid) -> Option<Loss> {
+        let base = self.base();
+        let if_later =
+            |file: Option<&ZxidFile>| file.filter(|it| it.zxid > logged.max(base)).cloned();
+        // The start of an epoch has the counter 0, and is in no log.
+        let unreadable = self.skipped.iter().rfind(|file| file.zxid.counter() != 0);
+        let is_reached = if base.counter() == 0 { logged != Zxid::NONE } else { logged >= base };
+        let lacks_log = !is_reached && !self.marks.awaits_first_txn;
+        if_later(self.marks.unsaved.last())
+            .map(Loss::Unsaved)
+            .or(if_later(unreadable).map(Loss::UnreadableSnapshot))
+            .or(if_later(self.marks.gap_before.as_ref()).map(Loss::MissingSnapshot))
+            .or(lacks_log.then_some(Loss::NoLog(base)))
+    }
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Loss::UnreadableSnapshot(file) => {
+                write!(f, "The logs end before {}, which is unreadable", file.path.display())
+            }
+            Loss::Unsaved(mark) => write!(
+                f,
+                "Transactions are missing: files were removed under the last server here, and it ended \
+                 before it had saved its data up to {} again. A member gets the rest from a leader, but \
+                 elects none. If no other server has the data, stop this one and restore a backup, or \
+                 remove {} to go on with the older data",
+                mark.zxid,
+                mark.path.display()
+            ),
+            Loss::MissingSnapshot(mark) => write!(
+                f,
+                "The snapshot of {} is missing or unreadable, and the other files end before it. If they \
+                 are older on purpose, you may remove {}",
+                mark.zxid,
+                mark.path.display()
+            ),
+            Loss::NoLog(snapshot) => write!(
+                f,
+                "dataLogDir has no transaction log that reaches the snapshot of {snapshot}. If it had one, \
+                 later transactions are missing: check dataLogDir, and whether its disk is mounted"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::persistence::testing::sim_dir;
+
+    /// A snapshot is unusable if its name ends with `.bad`.
+    fn history(names: &str) -> History {
+        let (disk, _, dir) = sim_dir();
+        names.split(' ').for_each(|name| disk.put(&dir.join(name), b""));
+        let listing = Listing::read(&disk, &dir, &dir).unwrap();
+        History::of(listing, |file| file.path.extension().unwrap() != "bad")
+    }
+
+    #[test]
+    fn it_begins_with_the_newest_usable_snapshot_and_the_log_that_holds_it() {
+        let found = history("snapshot.0 snapshot.5 snapshot.9.bad log.1 log.4 log.4.gz log.6");
+        let zxids = |files: &[ZxidFile]| Vec::from_iter(files.iter().map(|file| file.zxid.0));
+        assert_eq!((found.base(), zxids(&found.logs)), (Zxid(5), vec![4, 6]));
+        assert_eq!([zxids(&found.older_snapshots), zxids(&found.older_logs)], [[0], [1]]);
+        assert_eq!(zxids(&history("snapshot.5.bad log.1 log.6").logs), [1, 6]);
+    }
+
+    #[test]
+    fn names_show_a_gap_before_an_epoch() {
+        for (names, gap) in [
+            ("snapshot.5 gapBefore.5 snapshot.100000001", None),
+            ("snapshot.9", Some(Gap::Certain)),
+            ("snapshot.100000000", Some(Gap::Possible)),
+            ("gapBefore.9", Some(Gap::Marked)),
+            ("snapshot.100000000.bad gapBefore.100000000", Some(Gap::Certain)),
+        ] {
+            assert_eq!(history(names).gap_between(Zxid(5), Zxid(0x1_0000_0001)), gap, "{names}");
+        }
+    }
+
+    #[test]
+    fn the_files_must_reach_each_snapshot_and_mark() {
+        for (names, logged, loss) in [
+            ("snapshot.5 snapshot.7.bad unsaved.7 gapBefore.7", 7, "None"),
+            ("snapshot.5 snapshot.7.bad", 6, "Some(UnreadableSnapshot"),
+            ("snapshot.5 snapshot.100000000.bad", 6, "None"),
+            ("snapshot.5 unsaved.7", 6, "Some(Unsaved"),
+            ("snapshot.5 gapBefore.7 awaitsFirstTxn", 6, "Some(MissingSnapshot"),
+            ("snapshot.5", 4, "Some(NoLog"),
+            ("snapshot.5 awaitsFirstTxn", 4, "None"),
+            ("snapshot.100000000", 4, "None"),
+            ("snapshot.100000000", -1, "Some(NoLog"),
+        ] {
+            let found = format!("{:?}", history(names).loss(Zxid(logged)));
+            assert!(found.starts_with(loss), "{names}: {found}");
+        }
+    }
+}
