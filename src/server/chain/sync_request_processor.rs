@@ -23,6 +23,7 @@ use crate::common::thread::{self, CriticalError};
 use crate::common::time;
 use crate::metrics::{WriteClock, WriteStage};
 use crate::persistence::{CommitReport, FileTxnSnapLog, LogRecords, PersistenceError};
+use crate::proto::Zxid;
 use crate::state::changed_files::{CHECK_INTERVAL, FileChecker};
 use crate::state::zookeeper_server::ZooKeeperServer;
 
@@ -103,6 +104,7 @@ impl<T: Send + 'static> SyncRequestProcessor<T> {
             let thread = SyncThread {
                 snapshot_policy: SnapshotPolicy::new(&worker.config().storage, random()),
                 is_snapshot_put_off: false,
+                snapshot_after: None,
                 checker: FileChecker::new(
                     worker.db(),
                     &worker.config().storage,
@@ -166,6 +168,8 @@ struct SyncThread<T, N> {
     snapshot_policy: SnapshotPolicy,
     /// Whether a snapshot is due, but waits for the end of a bulk load or of the snapshot before it.
     is_snapshot_put_off: bool,
+    /// The transaction that the tree must have before the due snapshot begins.
+    snapshot_after: Option<Zxid>,
     /// Appended transactions that are not synced yet, and reads after them, in order.
     to_flush: Vec<LogBatch<T>>,
     /// The number of requests in `to_flush`.
@@ -238,8 +242,11 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             self.flush()?;
         }
         loop {
-            let interval =
-                if self.is_snapshot_put_off { SNAPSHOT_POLL_INTERVAL } else { CHECK_INTERVAL };
+            let interval = if self.is_snapshot_put_off || self.snapshot_after.is_some() {
+                SNAPSHOT_POLL_INTERVAL
+            } else {
+                CHECK_INTERVAL
+            };
             match self.requests.recv_timeout(interval) {
                 Ok(request) => return Ok(Some(request)),
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
@@ -249,6 +256,7 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
     }
 
     fn on_idle(&mut self) -> Result<(), CriticalError> {
+        self.start_snapshot_if_applied();
         self.log.forget_applied(self.server.db().last_processed_zxid());
         self.checker.check(&mut self.log)?;
         if self.is_snapshot_put_off { self.snapshot_if_due() } else { Ok(()) }
@@ -337,10 +345,18 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             drop(busy);
             self.count_sync(&report);
         }
-        if !self.server.snapshots().start() {
+        // No start can replay the end of a lost log, so the snapshot must have it.
+        let needed = if self.log.has_lost_log() { self.log.last_zxid_seen() } else { Zxid::NONE };
+        self.snapshot_after = Some(needed);
+        self.start_snapshot_if_applied();
+        Ok(())
+    }
+
+    fn start_snapshot_if_applied(&mut self) {
+        let is_applied = |zxid: &mut Zxid| *zxid <= self.server.db().last_processed_zxid();
+        if self.snapshot_after.take_if(is_applied).is_some() && !self.server.snapshots().start() {
             log::warn!("Too busy to snap, skipping");
         }
-        Ok(())
     }
 
     fn flush(&mut self) -> Result<(), CriticalError> {
@@ -379,6 +395,7 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
             metrics.write_times.add(stage, times_ns);
         }
         (self.next)(&mut self.to_flush);
+        self.start_snapshot_if_applied();
         self.log.forget_applied(self.server.db().last_processed_zxid());
         self.last_flush_ms = time::elapsed_ms();
         let metrics = self.server.metrics();
