@@ -12,6 +12,7 @@ Usage: scripts/bench-storage.sh [OPTION]...
                       snapshot  the admin command writes 200 MB to that disk; also beside writes
                       kills     the space in use after 40 kills with one write each
                       million   start, failover, and writes during snapshots, with a million nodes
+                      start     one server with that tree: time and bytes read, by its old files
                       rehearse  `zabkeeper rehearse` beside Java with that tree, and with a tenth
   --only KIND       java or ours
   --collector NAME  G1 (default) or Parallel
@@ -30,7 +31,7 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 # shellcheck source=scripts/lib/bench-common.sh
 . "$root/scripts/lib/bench-common.sh"
 
-rows_all=(follower snapshot kills million rehearse)
+rows_all=(follower snapshot kills million start rehearse)
 rows=${rows_all[*]} pairs=1 duration=10 parent=${TMPDIR:-/tmp} markdown='' json='' only=''
 follower_mb=1000 snapshot_mb=200 kills=40 nodes=1000000 rounds=5 rate=2000
 make_quick() { follower_mb=5 snapshot_mb=5 kills=3 nodes=2000 rounds=1 rate=100 duration=1; }
@@ -144,6 +145,30 @@ measure_million() {
         await_write $((leader % 3 + 1)) "$began"
         record million 'start to first write' ms less "$kind" "$(figure '.latency_us.max / 1000')"
         zk_cluster status --wait 60 >/dev/null
+    done
+}
+
+measure_start() {
+    local old round began
+    for old in $((rounds * 2)) $((rounds * 20)); do
+        start_cluster "$kind" 1
+        # Each start leaves a log and a snapshot.
+        for ((round = 0; round < old; round++)); do
+            run_bench create --count 500 --sessions 1 --servers "$servers"
+            zk_cluster restart >/dev/null
+        done
+        run_bench create --count "$nodes" --keep --servers "$servers"
+        # The first of these starts still replays a log, and does not count.
+        for ((round = 0; round <= rounds; round++)); do
+            zk_cluster stop >/dev/null
+            began=$(now_s)
+            zk_cluster start --wait 0 >/dev/null
+            await_write 1 "$began"
+            ((round > 0)) || continue
+            record start "first write, $old old logs" ms less "$kind" "$(figure '.latency_us.max / 1000')"
+            record start "read, $old old logs" KiB less "$kind" \
+                "$(awk '$1 == "rchar:" { print $2 / 1024 }' "/proc/$(pid_of 1)/io")"
+        done
     done
 }
 

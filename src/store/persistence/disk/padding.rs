@@ -18,25 +18,25 @@ const WINDOW_BYTES: u64 = 64 << 10;
 const SECTOR_BYTES: u64 = 512;
 /// Less padding than a block takes no space.
 const BLOCK_BYTES: u64 = 4096;
-/// A copy of Java's directory may have hundreds of logs with written zeros. Reading them all would
-/// delay the start, so it leaves the rest to the next one after so many logs without our mark.
-const UNMARKED_LOGS_MAX: usize = 2;
+/// A directory may have thousands of complete logs, and a copy of Java's may have written zeros in each.
+/// Reading them all would delay the start, so it stops after so many that no killed zabkeeper has left.
+const OTHER_LOGS_MAX: usize = 2;
 
 /// Releases the padding of these logs, which are sorted oldest first. A failure only costs space.
 pub(crate) fn release(logs: &[PathBuf]) {
-    let mut unmarked = 0;
+    let mut others = 0;
     for path in logs.iter().rev() {
         match release_one(path) {
-            Ok(lacks_mark) => unmarked += usize::from(lacks_mark),
+            Ok(is_other) => others += usize::from(is_other),
             Err(error) => log::debug!("{}: could not release the padding: {error}", path.display()),
         }
-        if unmarked == UNMARKED_LOGS_MAX {
+        if others == OTHER_LOGS_MAX {
             return;
         }
     }
 }
 
-/// Returns whether it has released padding that did not follow a sync mark.
+/// Returns whether it has read the log, and found no padding after a sync mark.
 fn release_one(path: &Path) -> io::Result<bool> {
     let before = fs::metadata(path)?;
     let size = before.len();
@@ -51,7 +51,7 @@ fn release_one(path: &Path) -> io::Result<bool> {
     let end = content_end(&file, size)?;
     let hole = end.next_multiple_of(BLOCK_BYTES);
     if hole + BLOCK_BYTES > size {
-        return Ok(false);
+        return Ok(true);
     }
     let writer = OpenOptions::new().write(true).open(path)?;
     // Only the owner may set the time. Find that out before the time changes.
