@@ -273,6 +273,13 @@ fn a_power_loss_before_the_first_transaction_is_no_loss_of_logs() {
             let mut store = open(&left);
             restore(&mut store).unwrap();
             assert_eq!(store.loss(), None, "call {call}");
+            // The next attempt removes a log without records, and may then fail on a full disk.
+            if store.last_zxid_seen() == Zxid(5)
+                && left.remove(&store.data_log_dir().join("log.6")).is_ok()
+            {
+                restore(&mut store).unwrap();
+                assert_eq!(store.loss(), None, "call {call}");
+            }
         }
         if logged.is_ok() {
             return assert!(call > 3);

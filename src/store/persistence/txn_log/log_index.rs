@@ -72,8 +72,8 @@ impl LogIndex {
 
 #[cfg(test)]
 mod tests {
-    use super::super::FileTxnLog;
     use super::*;
+    use crate::persistence::FileTxnLog;
     use crate::persistence::testing::{entry_of, log_in, sim_dir, zxids};
 
     fn append(log: &mut FileTxnLog, range: std::ops::RangeInclusive<i64>, bytes: usize) {

@@ -150,7 +150,7 @@ mod tests {
     fn long_transactions_have_the_records_of_copied_ones_on_a_real_disk() {
         let lengths = [10, 5000, 100_000, 0, 4000, 4100].into_iter().chain([5000; 600]).chain([7]);
         let entries: Vec<_> = (1..).zip(lengths).map(|(zxid, n)| entry_of(zxid, n)).collect();
-        let file_of = |append: &dyn Fn(&mut super::super::FileTxnLog)| {
+        let file_of = |append: &dyn Fn(&mut crate::persistence::FileTxnLog)| {
             let dir = tempfile::tempdir().unwrap();
             let disk: Arc<dyn crate::persistence::disk::Disk> =
                 Arc::new(crate::persistence::disk::real_disk::RealDisk);
@@ -178,7 +178,7 @@ mod tests {
         let (_, disk, dir) = sim_dir();
         let mut log = log_in(&disk, &dir);
         log.append_records(records(&[5, 6])).unwrap();
-        let refused = |log: &mut super::super::FileTxnLog, zxids: &[i64]| {
+        let refused = |log: &mut crate::persistence::FileTxnLog, zxids: &[i64]| {
             let error = log.append_records(records(zxids)).unwrap_err();
             assert!(matches!(error, PersistenceError::ZxidOrder { .. }), "{error}");
         };
