@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
-use crate::harness::scenarios::{create, read, shell, start_with_leader_3};
+use crate::harness::scenarios::{create, read, send_create, shell, start_with_leader_3};
 use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
@@ -401,6 +401,35 @@ fn a_voter_whose_disk_hangs_is_not_awaited_for_ever() {
         assert!(read(&mut cluster.node(2).session(), NODE).is_some());
         drop(disk);
         assert_nothing_is_lost(&mut cluster);
+    }
+}
+
+/// The limit of the wait, which the simulator's checker allows for.
+#[test]
+fn a_leader_whose_disk_hangs_for_longer_than_the_wait_is_passed_over_as_in_java() {
+    for target in [J, Z] {
+        let setup = ClusterSetup::new(&[target; 3]).conf("forceSync=yes");
+        if !Tracer::is_possible() || !setup.is_possible() {
+            continue;
+        }
+        let mut cluster = Cluster::prepare(&setup);
+        start_with_leader_3(&mut cluster);
+        let mut client = cluster.node(3).session();
+        cluster.await_same_logs(&[1, 2, 3]);
+        cluster.node_mut(1).stop();
+        create(&mut client, NODE, b"");
+        let pid = cluster.node(3).pid().unwrap();
+        let _disk = Tracer::inject(pid, "fsync,fdatasync:delay_enter=600000000");
+        send_create(&mut client, "/hangs");
+        cluster.await_that("the proposal", || {
+            cluster.node(3).restored().tree.node("/hangs").map(drop)
+        });
+        cluster.node_mut(2).kill();
+        fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+        cluster.node(3).await_log("Shutdown called");
+        cluster.spawn(1);
+        cluster.start_node(2);
+        assert!(read(&mut cluster.node(2).session(), NODE).is_none(), "{target}");
     }
 }
 

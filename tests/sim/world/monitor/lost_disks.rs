@@ -124,10 +124,21 @@ impl LostDisks {
                 || !has_dns
                 || !network.names.contains_key(&format!("zk{sid}"))
         };
+        // A voter whose disk hangs cannot end its role, and so cannot vote. Java loses those writes too
+        // (`tests/ensemble/election/empty_voters.rs`).
+        let hangs = |sid: Sid| {
+            let name = format!("zk{sid}");
+            kernel.hosts.iter().any(|host| host.name == name && host.disk.sync_time > limit)
+        };
         for (empty, copies) in &mut self.copies {
             copies.retain(|copy, Holder { unreachable, refuses_connections, .. }| {
                 let is_delayed = self.delayed_until.get(&(*empty, *copy)) > Some(&now);
-                if is_delayed || *refuses_connections || is_away(*empty) || is_away(*copy) {
+                if is_delayed
+                    || *refuses_connections
+                    || is_away(*empty)
+                    || is_away(*copy)
+                    || hangs(*copy)
+                {
                     *unreachable += until - now;
                 }
                 *unreachable < limit
