@@ -108,8 +108,12 @@ impl Manifest {
 
     /// The last time at which the history's last state is known to have been the server's.
     pub(super) fn end_ms(&self) -> Option<i64> {
-        let first_ms = self.usable().find_map(|(snapshot, _)| snapshot.usable_ms);
-        self.last_time_ms().max(self.seen_ms).max(first_ms)
+        self.last_time_ms().max(self.seen_ms).max(self.first_ms())
+    }
+
+    /// A time at which the server had the history's first state.
+    pub(super) fn first_ms(&self) -> Option<i64> {
+        self.usable().find_map(|(snapshot, _)| snapshot.usable_ms)
     }
 
     /// Whether this transaction is part of the history, by its log or as the name of the first

@@ -148,8 +148,8 @@ impl RestorePoint {
         })
     }
 
-    /// The state at this time. Of several histories, that with the highest zxid up to then has it. The
-    /// time of a history's first state may be that of its copy, so it decides only among equal zxids.
+    /// The state at this time. Of several histories, that with the latest transaction up to then has it.
+    /// If both have that transaction, the older one was current.
     fn at(
         store: &Store,
         survey: &Survey,
@@ -160,19 +160,27 @@ impl RestorePoint {
             if let Some((last, last_ms)) = last_until(store, history, time_ms)?
                 && let Some(point) = RestorePoint::of(history, last)
             {
-                points.push(RestorePoint { time_ms: Some(last_ms), ..point });
+                let is_first = restorable(history.1).is_some_and(|(first, _)| first == last);
+                points.push((RestorePoint { time_ms: Some(last_ms), ..point }, is_first));
             }
         }
-        // A history and its successor have a common past, in which the older one was current.
-        let Some(best) = points.iter().rev().max_by_key(|it| (it.last, it.time_ms)) else {
-            return Ok(None);
-        };
-        let is_set_back =
-            |it: &&RestorePoint| it.history > best.history && it.time_ms > best.time_ms;
-        match points.iter().rfind(is_set_back) {
-            Some(behind) => Err(behind.ask_for_choice((best.last, best.history), survey)),
-            None => Ok(Some(best.clone())),
+        let best =
+            points.iter().reduce(|older @ (old, is_old_first), newer @ (new, is_new_first)| {
+                // The time of a history's first state may be that of its copy, which says nothing of its age.
+                let by_zxid = (*is_old_first || *is_new_first) && old.last != new.last;
+                let is_later =
+                    if by_zxid { new.last > old.last } else { new.time_ms > old.time_ms };
+                if is_later { newer } else { older }
+            });
+        let Some((best, _)) = best else { return Ok(None) };
+        for (other, _) in &points {
+            let [old, new] =
+                if other.history < best.history { [other, best] } else { [best, other] };
+            if new.last < old.last && new.time_ms > old.time_ms {
+                return Err(new.ask_for_choice((old.last, old.history), survey));
+            }
         }
+        Ok(Some(best.clone()))
     }
 
     fn ask_for_choice(&self, (last, number): (Zxid, u32), survey: &Survey) -> BackupError {
@@ -210,10 +218,10 @@ fn check_was_current(
     let number = point.history;
     let history = survey.sound.iter().find(|(found, _)| *found == number);
     let Some(end_ms) = history.and_then(|(_, manifest)| manifest.end_ms()) else { return Ok(()) };
-    let mut later = survey.sound.iter().filter(|(found, _)| *found > number);
-    let next = later.find_map(|(_, manifest)| restorable(manifest));
-    let tolerance_ms =
-        if next.is_some_and(|(first, _)| first > point.last) { 0 } else { TOLERANCE_MS };
+    let mut later = survey.sound.iter().filter(|(found, _)| *found > number).map(|(_, it)| it);
+    let next = later.find(|manifest| manifest.end_ms() >= Some(time_ms));
+    let is_in_gap = next.is_some_and(|manifest| manifest.first_ms().is_none_or(|ms| ms > time_ms));
+    let tolerance_ms = if is_in_gap { 0 } else { TOLERANCE_MS };
     if time_ms <= end_ms.saturating_add(tolerance_ms) {
         return Ok(());
     }
@@ -262,7 +270,7 @@ impl Range<'_> {
     pub(super) fn ends(&self) -> Option<[(Zxid, Option<String>); 2]> {
         let (_, manifest) = self.0;
         let (first, last) = restorable(manifest)?;
-        let first_ms = manifest.usable().find_map(|(snapshot, _)| snapshot.usable_ms);
+        let first_ms = manifest.first_ms();
         let last_ms = manifest.last_time_ms().or(first_ms);
         let shown = |ms: Option<i64>| ms.map(|ms| time::rfc3339(WallMs(ms)));
         Some([(first, shown(first_ms)), (last, shown(last_ms))])

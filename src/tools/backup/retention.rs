@@ -20,9 +20,8 @@ pub(super) fn expired(manifest: &Manifest, limit_ms: i64) -> Option<Manifest> {
 
 /// Whether a history may go: it ends before the limit, and a later one has the state at the limit.
 pub(super) fn is_expired(manifest: &Manifest, later: &Manifest, limit_ms: i64) -> bool {
-    let first_ms = |manifest: &Manifest| manifest.usable().find_map(|(first, _)| first.usable_ms);
-    let last_ms = manifest.last_time_ms().or_else(|| first_ms(manifest)).unwrap_or(i64::MIN);
-    last_ms < limit_ms && first_ms(later).is_some_and(|first_ms| first_ms <= limit_ms)
+    let last_ms = manifest.last_time_ms().or_else(|| manifest.first_ms()).unwrap_or(i64::MIN);
+    last_ms < limit_ms && later.first_ms().is_some_and(|first_ms| first_ms <= limit_ms)
 }
 
 /// The range of transactions to which a history can be restored; `None` if there is none yet.

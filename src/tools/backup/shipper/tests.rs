@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::super::inspection::verify_edition;
 use super::super::restore::{self, RestoreDirectories};
-use super::super::restore_point::{RestorePoint, RestoreSelector};
+use super::super::restore_point::{Range, RestorePoint, RestoreSelector};
 use super::super::restored_epochs::RestoreRecord;
 use super::super::restored_tree;
 use super::super::retention::restorable;
@@ -344,19 +344,25 @@ impl Backup {
     /// Restores some moments by their time. Returns how many it has got, and how many were refused.
     fn check_times(&self, server: &Server<'_>) -> [usize; 2] {
         let store = self.store();
-        let restore = |wanted, only| {
-            let point = RestorePoint::find(&store, wanted, only).ok()?;
-            Some(restored_tree::load(&store, &point).unwrap().0.tree_digest())
-        };
         let mut counts = [0; 2];
         for moment in server.moments.borrow().iter().rev().step_by(7) {
-            let has_it = |number| {
-                restore(RestoreSelector::Zxid(moment.zxid), Some(number)) == Some(moment.digest)
+            let find =
+                |only| RestorePoint::find(&store, RestoreSelector::Time(moment.time_ms), only).ok();
+            let is_it = |point: RestorePoint| {
+                (point.last, point.time_ms) == (moment.zxid, Some(moment.time_ms))
             };
+            let has_it = |number| find(Some(number)).is_some_and(is_it);
             // The server may have given it up before the backup saw it.
             if !moment.is_given_up || store.numbers().unwrap().into_iter().any(has_it) {
-                let restored = restore(RestoreSelector::Time(moment.time_ms), None);
-                assert!(restored.is_none_or(|digest| digest == moment.digest), "{moment:?}");
+                let restored = find(None)
+                    .map(|point| restored_tree::load(&store, &point).unwrap().0.tree_digest());
+                assert!(
+                    restored.is_none_or(|digest| digest == moment.digest),
+                    "{moment:?}: {:?}",
+                    Vec::from_iter(
+                        store.survey().unwrap().sound.iter().map(|it| Range(it).to_string())
+                    )
+                );
                 counts[usize::from(restored.is_none())] += 1;
             }
         }
