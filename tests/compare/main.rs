@@ -10,6 +10,7 @@ mod engine;
 mod fault_proxy;
 mod fault_verdicts;
 mod faults;
+mod file_table;
 mod mutants;
 mod operators;
 mod protocol;

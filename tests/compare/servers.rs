@@ -7,6 +7,19 @@ use zabkeeper::compare::launch::Implementation;
 
 use crate::skip::{skip, skip_unless_required};
 
+const LAST_RELEASE: &str = "5404bbbd";
+
+/// Its binary. If there is none, the calling test counts as skipped.
+pub fn last_release() -> Option<PathBuf> {
+    let releases = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("../releases");
+    let binary = releases.join(format!("zabkeeper-{LAST_RELEASE}/zabkeeper"));
+    if !binary.exists() {
+        skip_unless_required("RELEASES", &format!("no zabkeeper {LAST_RELEASE}"));
+        return None;
+    }
+    Some(binary)
+}
+
 /// The binary under test.
 pub fn zabkeeper() -> Implementation {
     Implementation::Zabkeeper { binary: PathBuf::from(env!("CARGO_BIN_EXE_zabkeeper")) }

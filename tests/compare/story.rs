@@ -15,11 +15,9 @@ use tempfile::TempDir;
 use zabkeeper::compare::protocol::deliberate::RULES;
 use zabkeeper::compare::story::{SHIPPED, parse};
 
-use crate::servers::java_of_the_port;
-use crate::skip::skip_unless_required;
+use crate::servers::{java_of_the_port, last_release};
 
-const LAST_RELEASE: &str = "5404bbbd";
-/// It undoes what an operator does to its files.
+/// 0.5.0 undoes what an operator does to its files.
 const FAULTS_OF_LAST_RELEASE: [&str; 4] = ["restore", "empty-member", "reset", "moved-data"];
 
 /// A directory with the file `my.story`.
@@ -111,11 +109,7 @@ fn the_shipped_stories_have_the_messages_of_java_and_need_each_rule() {
 #[test]
 #[ignore = "a slow variant: scripts/test.sh --all"]
 fn the_last_release_differs_from_the_records_only_by_its_known_faults() {
-    let releases = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../releases");
-    let binary = releases.join(format!("zabkeeper-{LAST_RELEASE}/zabkeeper"));
-    if !binary.exists() {
-        return skip_unless_required("RELEASES", &format!("no zabkeeper {LAST_RELEASE}"));
-    }
+    let Some(binary) = last_release() else { return };
     let folder = Folder::with("");
     std::os::unix::fs::symlink(binary, folder.0.path().join("last")).unwrap();
     let report = folder.report("--all --recorded --left zabkeeper --right zabkeeper:./last", 1);
