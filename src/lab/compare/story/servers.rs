@@ -21,6 +21,7 @@ use super::traced_relay::TracedRelay;
 use crate::client::four_letter_word;
 use crate::cluster::{Release, Route, hosts_file};
 use crate::common::net::reserved_port::Port;
+use crate::common::os::process::Process;
 use crate::common::os::watchdog::Watchdog;
 use crate::common::text::{properties, text_file};
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
@@ -356,12 +357,29 @@ impl Server {
             return None;
         }
         self.state = State::Silent;
+        // Asked before the answer too, because the process may end right after it.
+        let was_loading = !self.has_answered && self.may_be_loading();
         let answer =
             four_letter_word(self.addr(), "srvr", ASK_MAX).ok().filter(|it| !it.is_empty())?;
+        if (was_loading || (!self.has_answered && self.may_be_loading()))
+            && srvr_field(&answer, "Mode").is_none()
+        {
+            return None;
+        }
         self.state = srvr_field(&answer, "Mode").and_then(State::named).unwrap_or(State::Looking);
         // Java's standalone server opens its port before it loads its data.
         self.has_answered |= self.quorum.is_some() || self.state.serves();
         Zxid::from_hex(srvr_field(&answer, "Zxid")?.strip_prefix("0x")?)
+    }
+
+    /// zabkeeper answers while it loads its data, which it may still refuse. It has loaded them once it
+    /// has the thread `QuorumPeer`. The threads of a script around a server tell nothing.
+    fn may_be_loading(&self) -> bool {
+        let threads = self.member.pid().and_then(|pid| Process::with_id(pid).threads().ok());
+        let names =
+            Vec::from_iter(threads.into_iter().flatten().filter_map(|(_, it)| it.name().ok()));
+        let has = |start: &str| names.iter().any(|name| name.starts_with(start));
+        has("LogWriter") && !has("QuorumPeer")
     }
 
     fn read_quorum(&self) -> Option<QuorumVerifier> {
