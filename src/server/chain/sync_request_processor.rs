@@ -347,7 +347,7 @@ impl<T, N: FnMut(&mut Vec<LogBatch<T>>)> SyncThread<T, N> {
         }
         // No start can replay the end of a lost log, so the snapshot must have it.
         let needed = if self.log.has_lost_log() { self.log.last_zxid_seen() } else { Zxid::NONE };
-        self.snapshot_after = Some(needed);
+        self.snapshot_after.get_or_insert(needed);
         self.start_snapshot_if_applied();
         Ok(())
     }

@@ -274,8 +274,13 @@ impl FileSnap {
             return Ok(info);
         }
         let log_dir = &self.own_files.log_dir;
-        if change.is_some()
-            && !self.own_files.lost_logs().is_empty()
+        let lost = change.and_then(|_| self.own_files.lost_logs().pop());
+        if let Some(lost) = lost.as_ref().filter(|_| !is_optional) {
+            self.own_files.update_logs(|logs| {
+                logs.iter_mut().for_each(|log| log.is_given_up |= log.file == lost.file)
+            });
+        }
+        if lost.is_some()
             && let Err(error) = mark_gap(self.disk.as_ref(), log_dir, zxid)
         {
             log::warn!("{error}");

@@ -99,7 +99,14 @@ struct OpenLog {
 impl OpenLog {
     fn describe(&self) -> OwnFile {
         let file = ZxidFile { zxid: self.first_zxid, path: self.path.clone() };
-        OwnFile { file, last_zxid: OPEN, id: self.file.id(), bytes: None, is_damaged: false }
+        OwnFile {
+            file,
+            last_zxid: OPEN,
+            id: self.file.id(),
+            bytes: None,
+            is_damaged: false,
+            is_given_up: false,
+        }
     }
 }
 

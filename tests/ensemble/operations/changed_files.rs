@@ -437,6 +437,8 @@ fn the_admin_commands_save_the_data_after_the_files_were_moved_away() {
     for (voters, moving, command) in [
         (&[Z][..], files, "GET /commands/snapshot"),
         (&[Z], "mv data/version-2 away", "POST /commands/restore"),
+        (&[Z], "mkdir away && mv data/version-2 away", "POST /commands/restore"),
+        (&[Z], "mv data away && mkdir -p data/version-2", "GET /commands/snapshot"),
         (&[Z; 3], files, "POST /commands/restore"),
     ] {
         let setup = ClusterSetup::new(voters)

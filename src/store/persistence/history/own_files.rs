@@ -82,6 +82,8 @@ pub(crate) struct OwnFile {
     pub(crate) bytes: Option<u64>,
     /// Its content is no longer what the server has written.
     pub(crate) is_damaged: bool,
+    /// The server has written a snapshot in place while this log was away.
+    pub(crate) is_given_up: bool,
 }
 
 impl OwnFiles {
@@ -194,6 +196,7 @@ impl OwnFiles {
             id: status.map(|status| status.id),
             bytes: status.map(|status| status.bytes),
             is_damaged: false,
+            is_given_up: false,
         }
     }
 

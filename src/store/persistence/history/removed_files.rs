@@ -53,8 +53,10 @@ impl FileTxnSnapLog {
         self.txn_log.check_current();
         let mut change = self.own_files().find_change()?;
         // That is a move to a new `dataLogDir`, where the next start needs the later writes too.
+        // With the admin command `snapshot` or `restore`, the operator has chosen this directory again.
         if change.is_loss_of_logs
             && self.txn_log.moved_to().is_some_and(|dir| dir.ends_with(VERSION_DIR))
+            && !self.own_files().lost_logs().iter().any(|log| log.is_given_up)
         {
             change.what = "the open log was moved into another version-2".to_owned();
             change.is_loss_of_logs = false;
