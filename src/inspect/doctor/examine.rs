@@ -455,7 +455,12 @@ fn check_empty(server: &Server, others: &Others, verdict: &mut Verdict) {
                  or DATADIR:DATALOGDIR"
             }
         };
-        verdict.add(Kind::NoData, format!("{data_dir} has no data: a new server{doubt}"));
+        let mut text = format!("{data_dir} has no data: a new server{doubt}");
+        // A new ensemble of Java's has the same files until its first client, so this is only a note.
+        if epoch > 0 && trial.loss.is_some() {
+            text += ". It has had a leader. If it has had clients too, its logs are missing";
+        }
+        verdict.add(Kind::NoData, text);
         match others {
             Others::None => {}
             Others::Unknown | Others::Suffice(_) => verdict.repair(Repair::StartLast),
