@@ -344,7 +344,6 @@ impl FileTxnSnapLog {
     fn judge_loss(&mut self, history: &History, logged: Zxid) -> Result<(), PersistenceError> {
         let reached = logged.max(history.base());
         self.loss = history.loss(logged);
-        let is_empty = |log: &&ZxidFile| self.disk.length(&log.path).is_ok_and(|bytes| bytes == 0);
         match self.loss.clone() {
             Some(loss @ Loss::Unsaved(_)) if self.is_unsaved_fatal => {
                 return Err(PersistenceError::Unsaved(loss.to_string()));
@@ -356,9 +355,8 @@ impl FileTxnSnapLog {
                 }
                 log::error!("{gap}");
             }
-            // A crash can leave only the newest log empty, unless nothing is synced.
             Some(Loss::NoLog(_)) if self.options.log.force_sync => {
-                if let Some(log) = history.logs.iter().rev().skip(1).find(is_empty) {
+                if let Some(log) = history.emptied_log(|log| self.disk.is_empty(&log.path)) {
                     return Err(PersistenceError::EmptiedLog(log.path.clone()));
                 }
             }

@@ -91,6 +91,9 @@ pub(super) fn verify(
         if point.segments.is_empty() {
             point.check_is_latest(store)?;
         }
+        let lacks =
+            point.check_has_earlier_ends(store).unwrap_or_else(|error| vec![error.to_string()]);
+        lacks.iter().for_each(|lack| out.note(lack));
         let (tree, sessions) = restored_tree::load(store, &point)?;
         let (nodes, digest, last) = (tree.node_count(), tree.tree_digest(), point.last);
         out.println(format_args!(

@@ -51,7 +51,7 @@ use std::time::Duration;
 pub(super) use self::args::{BackupArgs, RestoreArgs};
 use self::args::{BackupCommand, ShipArgs};
 use self::error::{BackupError, at};
-use self::restore_point::Range;
+use self::restore_point::{Range, RestorePoint, RestoreSelector};
 use self::shipper::Shipper;
 use self::source::SourceDirectories;
 use self::store::Store;
@@ -177,6 +177,10 @@ fn ship(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     out.println(format_args!("{}", Range(&(history.number, history.manifest.clone()))));
     if !shipper.is_current() {
         return Err(ToolError::unexpected("The backup does not have the server's last state"));
+    }
+    if shipper.lacks_logs() && !shipper.is_waiting() && lost.is_empty() {
+        let store = open(dir.clone());
+        RestorePoint::find(&store, RestoreSelector::Newest, None)?.check_is_latest(&store)?;
     }
     record_success(&shipper, args)?;
     let is_sound = lost.is_empty() && !shipper.has_given_up();

@@ -65,6 +65,19 @@ fn restore(
     if wanted == RestoreSelector::Newest && args.history.is_none() {
         point.check_is_latest(&store)?;
     }
+    if matches!(wanted, RestoreSelector::Newest | RestoreSelector::Time(_))
+        && args.history.is_none()
+    {
+        point.check_has_earlier_ends(&store)?.iter().for_each(|warning| report.out.note(warning));
+    }
+    if wanted == RestoreSelector::Newest
+        && args.history.is_none()
+        && store.load(point.history)?.seen_ms.is_none()
+    {
+        report
+            .out
+            .note("This history was never up to date, so the server may have had a later state");
+    }
     let (number, last) = (point.history, point.last);
     let newest = store.numbers()?.last().copied();
     if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {

@@ -14,6 +14,8 @@ use crate::proto::{Epoch, Zxid};
 /// milliseconds: the backup lags, and clocks differ.
 const TOLERANCE_MS: i64 = 60_000;
 
+const CHOICE: &str = "The server may have lost its logs. Choose one with `restore --history N`";
+
 /// The wanted state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RestoreSelector {
@@ -82,6 +84,36 @@ impl RestorePoint {
             return Ok(());
         };
         Err(self.ask_for_choice((last, *number), &survey))
+    }
+
+    /// Returns a warning for each earlier history whose end this state has passed over. A leader may have
+    /// cut that off. Fails if the server went back to a bare snapshot, as it does without its logs.
+    pub(super) fn check_has_earlier_ends(&self, store: &Store) -> Result<Vec<String>, BackupError> {
+        let survey = store.survey()?;
+        let own = survey.sound.iter().map(as_ref).find(|(number, _)| *number == self.history);
+        let Some((own, (first, _))) = own.and_then(|own| Some((own, restorable(own.1)?))) else {
+            return Ok(Vec::new());
+        };
+        let mut warnings = Vec::new();
+        for (number, earlier) in survey.sound.iter().filter(|(number, _)| *number < self.history) {
+            let last = earlier.last();
+            let Some(last_ms) = earlier.last_time_ms().filter(|_| last > first) else { continue };
+            // Zxids may be used twice. The transaction that ends a restore has the restored state's time.
+            let (common, _) = advance(store, own, (first, i64::MIN), last_ms)?;
+            if common >= last.min(self.last) {
+                continue;
+            }
+            let lack = format!(
+                "History {} lacks the transactions after {common} that history {number} has, up to {last}",
+                self.history
+            );
+            if common == first {
+                return Err(BackupError::Refused(format!("{lack}. {CHOICE}. {}", there(&survey))));
+            }
+            warnings
+                .push(format!("{lack}. A leader has cut them off, or the server has lost them"));
+        }
+        Ok(warnings)
     }
 
     /// The length of its files.
@@ -185,8 +217,8 @@ impl RestorePoint {
 
     fn ask_for_choice(&self, (last, number): (Zxid, u32), survey: &Survey) -> BackupError {
         BackupError::Refused(format!(
-            "The newer history, {}, has the state after {}, but history {number} goes on to {last}. The \
-             server may have lost its logs. Choose one with `restore --history N`. {}",
+            "The newer history, {}, has the state after {}, but history {number} goes on to {last}. \
+             {CHOICE}. {}",
             self.history,
             self.last,
             there(survey)
@@ -242,9 +274,17 @@ fn last_until(
     time_ms: i64,
 ) -> Result<Option<(Zxid, i64)>, BackupError> {
     let first = manifest.usable().find_map(|(snapshot, until)| Some((until, snapshot.usable_ms?)));
-    let Some((mut last, mut last_ms)) = first.filter(|(_, begins_ms)| *begins_ms <= time_ms) else {
-        return Ok(None);
-    };
+    let first = first.filter(|(_, begins_ms)| *begins_ms <= time_ms);
+    first.map(|first| advance(store, (number, manifest), first, time_ms)).transpose()
+}
+
+/// The same, from this state and its time on.
+fn advance(
+    store: &Store,
+    (number, manifest): (u32, &Manifest),
+    (mut last, mut last_ms): (Zxid, i64),
+    time_ms: i64,
+) -> Result<(Zxid, i64), BackupError> {
     let until = last;
     for segment in manifest.segments.iter().filter(|segment| segment.last > until) {
         if segment.time_ms <= time_ms {
@@ -259,7 +299,7 @@ fn last_until(
         }
         break;
     }
-    Ok(Some((last, last_ms)))
+    Ok((last, last_ms))
 }
 
 /// The states of a history, for people.

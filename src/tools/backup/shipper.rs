@@ -56,8 +56,8 @@ pub(super) struct Shipper {
     unread: Option<String>,
     /// Whether a snapshot that no log follows becomes a history, although a start would not load it.
     takes_all: bool,
-    /// Whether the server has lost logs that the backup has.
-    has_seen_loss: bool,
+    /// Whether no log of the server has reached its snapshot at the last poll.
+    lacks_logs: bool,
 }
 
 /// The position of the server's log in relation to the history.
@@ -67,14 +67,6 @@ enum SourceLogState {
     Continues,
     /// The log ends here, before the history does.
     Lagging(SourceLogPosition),
-}
-
-/// Where a snapshot lies in the server's log.
-struct LogPlace {
-    /// `None` if the log begins later.
-    mark: Option<SourceLogPosition>,
-    /// The transaction after it.
-    next: Option<Zxid>,
 }
 
 /// Events of a poll that an operator should know.
@@ -111,7 +103,7 @@ impl Shipper {
             is_current: false,
             unread: None,
             takes_all: false,
-            has_seen_loss: false,
+            lacks_logs: false,
         }
     }
 
@@ -138,10 +130,13 @@ impl Shipper {
         self.history.as_ref()
     }
 
-    /// Whether this process has left a damaged history, one with an old manifest, or one that the server
-    /// has lost.
+    /// Whether this process has left a damaged history, or one with an old manifest.
     pub(super) fn has_given_up(&self) -> bool {
-        self.given_up.is_some() || self.has_seen_loss
+        self.given_up.is_some()
+    }
+
+    pub(super) fn lacks_logs(&self) -> bool {
+        self.lacks_logs
     }
 
     /// Whether a snapshot waits for the log that covers it.
@@ -373,17 +368,8 @@ impl Shipper {
                 Err(BackupError::Files(error)) if is_damage(&error) => continue,
                 other => other?,
             };
-            let Some(LogPlace { mark, next }) = place else { continue };
+            let Some(mark) = place else { continue };
             let Some(base) = self.copy_snapshot(file, number, poll)? else { continue };
-            let logged = next.or(mark.as_ref().map(|mark| mark.zxid)).unwrap_or(Zxid::NONE);
-            let is_behind = self.history.as_ref().is_some_and(|left| left.last() > file.zxid);
-            if file.zxid == held.base()
-                && (is_behind || file.zxid > Zxid(0))
-                && let Some(loss @ Loss::NoLog(_)) = held.loss(logged)
-            {
-                poll.notes.push(loss.to_string());
-                self.has_seen_loss |= is_behind;
-            }
             poll.notes.push(format!("History {number} begins with {}", base.name));
             self.history = Some(OpenHistory::begin(&self.store, number, (base, mark))?);
             self.log_state = SourceLogState::Continues;
@@ -401,12 +387,12 @@ impl Shipper {
     }
 
     /// The place in the server's log after a snapshot; `None` if the log does not lead on from
-    /// there.
+    /// there. The place itself is `None` if the log begins later.
     fn position_after(
         &self,
         snapshot: Zxid,
         held: &History,
-    ) -> Result<Option<LogPlace>, BackupError> {
+    ) -> Result<Option<Option<SourceLogPosition>>, BackupError> {
         let mut log = self.source.read_from(snapshot)?;
         let mut before = None;
         let next = loop {
@@ -416,14 +402,17 @@ impl Shipper {
             }
         };
         // Nothing would tell when the server had that state.
-        if snapshot < held.base() && next.is_none() && !self.takes_all {
+        if snapshot < held.base()
+            && next.is_none_or(|next| !is_next(snapshot, next, held))
+            && !self.takes_all
+        {
             return Ok(None);
         }
         // A log may end before the snapshot that a start loads, and before the marked one. Any other
         // may have transactions that Java has cut off.
         let may_follow_gap = snapshot == held.base() || Some(snapshot) == held.gap_end();
         let before_zxid = before.as_ref().filter(|_| !may_follow_gap).map(|mark| mark.zxid);
-        Ok(leads_on(before_zxid, snapshot, next).then_some(LogPlace { mark: before, next }))
+        Ok(leads_on(before_zxid, snapshot, next).then_some(before))
     }
 
     /// Copies the log's new records.
@@ -464,7 +453,20 @@ impl Shipper {
                         break;
                     }
                     let unread = is_at_end.err().map(|error| error.to_string());
-                    let unread = unread.or(later).or(held.loss(last).map(|loss| loss.to_string()));
+                    let logged = log.mark().map_or(Zxid::NONE, |mark| mark.zxid);
+                    let mut loss = held.loss(logged);
+                    // A start goes on without logs, unless they were emptied.
+                    let no_log = loss.take_if(|loss| {
+                        matches!(loss, Loss::NoLog(_))
+                            && held
+                                .emptied_log(|log| self.source.disk.is_empty(&log.path))
+                                .is_none()
+                    });
+                    if !std::mem::replace(&mut self.lacks_logs, no_log.is_some()) && last > Zxid(0)
+                    {
+                        notes.extend(no_log.map(|loss| loss.to_string()));
+                    }
+                    let unread = unread.or(later).or(loss.map(|loss| loss.to_string()));
                     // A record that is being written is complete at the next poll.
                     if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
                         notes.push(format!("The server's log cannot be read on: {unread}"));

@@ -135,7 +135,7 @@ fn a_loss_of_logs_gives_no_older_state_in_silence() {
     let copy = ["backup", "--data-dir", data, "--to", &backup];
     notes(&copy);
     fs::remove_file(format!("{data}/version-2/log.1")).unwrap();
-    assert!(!attempt(&copy).status.success());
+    (0..2).for_each(|_| assert!(!attempt(&copy).status.success()));
     let new = format!("{data}/new");
     let restore = |options: &[&str]| {
         attempt(

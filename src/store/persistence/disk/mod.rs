@@ -73,6 +73,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
         self.open(path)?.size()
     }
 
+    /// Whether a file is there, and has the length 0.
+    fn is_empty(&self, path: &Path) -> bool {
+        self.length(path).is_ok_and(|bytes| bytes == 0)
+    }
+
     /// The length and the identity of a file or directory. Not every disk has identities.
     fn status(&self, path: &Path) -> io::Result<FileStatus> {
         let bytes = self.length(path).or_else(|_| self.list(path).map(|_| 0))?;

@@ -90,6 +90,11 @@ impl History {
         marked.map(|_| Gap::Marked).or(named().next().map(|_| Gap::Possible))
     }
 
+    /// A log that makes [`Loss::NoLog`] certain. A crash can leave only the newest one empty.
+    pub fn emptied_log(&self, is_empty: impl Fn(&ZxidFile) -> bool) -> Option<&ZxidFile> {
+        self.logs.iter().rev().skip(1).find(|log| is_empty(log))
+    }
+
     /// What is missing if the logs end with `logged`, which is `Zxid::NONE` if they hold nothing.
     pub fn loss(&self, logged: Zxid) -> Option<Loss> {
         let base = self.base();

@@ -417,7 +417,8 @@ fn live(seed: u64) -> [usize; 2] {
     backup.shipper = None;
     server.write_some(1);
     server.save();
-    for _ in 0..5 {
+    // Each gap takes a poll.
+    for _ in 0..12 {
         server.write_some(1);
         backup.poll(&server, false);
     }
@@ -896,5 +897,29 @@ fn a_backup_takes_the_snapshot_that_a_java_follower_has_got() {
         backup.poll(&server, false);
         assert!(backup.shipper.as_ref().unwrap().is_current(), "case {case}");
         backup.check(&server, 1 + u32::from(is_following), server.last());
+    }
+}
+
+#[test]
+fn a_history_that_has_passed_over_an_earlier_end_says_so() {
+    for is_cut in [false, true] {
+        let rng = SeededRng(Cell::new(1));
+        let mut server = Server::start(SimDisk::default(), &rng);
+        let mut backup = Backup::new(None);
+        server.write_some(10);
+        backup.poll(&server, false);
+        if is_cut {
+            server.truncate(3);
+        } else {
+            server.disk.remove(&server.source().log_dir.join("log.1")).unwrap();
+            server.restart(server.disk.after_kill());
+        }
+        server.begin_epoch();
+        backup.poll(&server, false);
+        backup.poll(&server, false);
+        let point = RestorePoint::find(&backup.store(), RestoreSelector::Newest, None).unwrap();
+        let checked = point.check_has_earlier_ends(&backup.store());
+        assert!(format!("{checked:?}").contains("that history 1 has, up to 0xa"), "{checked:?}");
+        assert_eq!(checked.is_ok(), is_cut);
     }
 }
