@@ -131,7 +131,9 @@ pub fn end_if_members_are_undecided(ensemble: &mut Ensemble) {
 
 /// A leader with a sick disk stays, as Java's does, while it hears no quorum that could do without it.
 pub fn needed_sick_leader(ensemble: &mut Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
-    let leader = probe::leader(ensemble)?;
+    // The probe is a client, from which the leader may be cut off.
+    let leader = probe::leader(ensemble)
+        .or_else(|| quorum.iter().find_map(|sid| monitor::leader_of(*sid)))?;
     let is_sick = ensemble.faults().any(
         |fault| matches!(*fault, Fault::SlowDisk(sid, _) | Fault::StuckDisk(sid, _) if sid == leader),
     );

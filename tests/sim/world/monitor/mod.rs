@@ -72,6 +72,11 @@ pub fn history_of(sid: Sid) -> Option<(Epoch, Zxid)> {
     Some((durable.current_epoch, durable.end))
 }
 
+/// The leader under which a server serves.
+pub fn leader_of(sid: Sid) -> Option<Sid> {
+    with(|monitor, _| monitor.facts.roles.leader_of(sid))?.map(|(leader, _)| leader)
+}
+
 /// Whether a server has no data, or has lost its logs.
 pub fn counts_as_empty(sid: Sid) -> bool {
     let durable = with(|monitor, _| monitor.facts.disks.of(sid));
