@@ -428,6 +428,7 @@ impl Shipper {
         let Some(mut log) = log else { return Ok(ShipOutcome::Lost) };
         let held = self.source.history(self.refused.as_ref())?;
         let mut end = ShipOutcome::Reached;
+        let mut damage_at_end = None;
         // Whether the last record that was read is not part of the history.
         let mut is_beyond = false;
         loop {
@@ -438,40 +439,7 @@ impl Shipper {
                     if matches!(is_at_end, Ok(false)) {
                         continue;
                     }
-                    let last = history.last();
-                    let later = held.snapshot.as_ref().filter(|file| file.zxid > last);
-                    let later = later
-                        .map(|file| format!("it ends with {last}, before {}", file.path.display()));
-                    // Without the mark, a running server may be about to log the rest.
-                    let is_final = self.unread == later
-                        || self.takes_all
-                        || held.base().counter() == 0
-                        || held.gap_end() > Some(last);
-                    if later.is_some() && is_final {
-                        let why = format!("The server's log may have a gap after {last}");
-                        end = ShipOutcome::Gap(why);
-                        break;
-                    }
-                    let unread = is_at_end.err().map(|error| error.to_string());
-                    let logged = log.mark().map_or(Zxid::NONE, |mark| mark.zxid);
-                    let mut loss = held.loss(logged);
-                    // A start goes on without logs, unless they were emptied.
-                    let no_log = loss.take_if(|loss| {
-                        matches!(loss, Loss::NoLog(_))
-                            && held
-                                .emptied_log(|log| self.source.disk.is_empty(&log.path))
-                                .is_none()
-                    });
-                    if !std::mem::replace(&mut self.lacks_logs, no_log.is_some()) && last > Zxid(0)
-                    {
-                        notes.extend(no_log.map(|loss| loss.to_string()));
-                    }
-                    let unread = unread.or(later).or(loss.map(|loss| loss.to_string()));
-                    // A record that is being written is complete at the next poll.
-                    if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
-                        notes.push(format!("The server's log cannot be read on: {unread}"));
-                    }
-                    self.unread = unread;
+                    damage_at_end = is_at_end.err().map(|error| error.to_string());
                     break;
                 }
                 Err(error) if is_damage(&error) => {
@@ -507,7 +475,44 @@ impl Shipper {
             history.manifest.mark = if is_beyond { log.previous_mark() } else { log.mark() };
             history.save(&self.store)?;
         }
-        Ok(end)
+        let ShipOutcome::Reached = end else { return Ok(end) };
+        let last = history.last();
+        let later = held.snapshot.as_ref().filter(|file| file.zxid > last);
+        let later =
+            later.map(|file| format!("it ends with {last}, before {}", file.path.display()));
+        // Without the mark, a running server gets one poll to log the rest.
+        let is_final = self.takes_all || held.base().counter() == 0 || held.gap_end() > Some(last);
+        if later.is_some() && (is_final || self.unread == later) {
+            return Ok(ShipOutcome::Gap(format!("The server's log may have a gap after {last}")));
+        }
+        let logged = log.mark().map_or(Zxid::NONE, |mark| mark.zxid);
+        let unread = later.or_else(|| damage_at_end.or(self.judge_loss(&held, logged, notes)));
+        // A record that is being written is complete at the next poll.
+        if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
+            notes.push(format!("The server's log cannot be read on: {unread}"));
+        }
+        self.unread = unread;
+        Ok(ShipOutcome::Reached)
+    }
+
+    /// Returns why the server has had more than its files. Missing logs prove nothing, and are only noted.
+    fn judge_loss(
+        &mut self,
+        held: &History,
+        logged: Zxid,
+        notes: &mut Vec<String>,
+    ) -> Option<String> {
+        let was_noted = std::mem::take(&mut self.lacks_logs);
+        let loss = held.loss(logged)?;
+        let emptied = held.emptied_log(|log| self.source.disk.is_empty(&log.path));
+        if !matches!(loss, Loss::NoLog(_)) || emptied.is_some() {
+            return Some(loss.to_string());
+        }
+        if !was_noted && held.base() > Zxid(0) {
+            notes.push(loss.to_string());
+        }
+        self.lacks_logs = true;
+        None
     }
 
     /// Copies the newest snapshot, once the log after the last one has grown to the length of that.
