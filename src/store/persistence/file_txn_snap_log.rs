@@ -92,7 +92,7 @@ pub trait RestoreTarget: SnapshotSink {
     /// the tree is empty, `zxid` is 0 or -1.
     fn snapshot_loaded(&mut self, zxid: Zxid, digest: Option<ZxidDigest>);
     /// Applies a transaction that the snapshot may already hold, as
-    /// [`apply_txn`](super::history::apply_txn()) does: to the tree and to `sessions`. Advances the last
+    /// [`apply_txn`](super::apply_txn()) does: to the tree and to `sessions`. Advances the last
     /// processed zxid, and compares the digests.
     fn process_txn(&mut self, entry: &TxnLogEntry, sessions: &mut Sessions);
     /// Called after the last transaction of the logs.

@@ -47,7 +47,7 @@ pub(crate) struct LogReader {
     pub(crate) first_zxid: Zxid,
     /// Whether this is the newest file.
     pub(crate) is_newest: bool,
-    /// The last record that was offered to a [`LogIndex`](super::LogIndex).
+    /// The last record that was offered to a [`LogIndex`](crate::persistence::LogIndex).
     pub(crate) indexed_offset: u64,
     /// No record from this offset on is read. Set when a server is seen to write the file: it may add
     /// records faster than they are read.

@@ -1,5 +1,5 @@
 //! Reads the records of a log as they stand in the file, from any place on, while a server may be
-//! writing it. For programs that copy logs: [`TxnLogIterator`](super::TxnLogIterator) always begins
+//! writing it. For programs that copy logs: [`TxnLogIterator`](crate::persistence::TxnLogIterator) always begins
 //! at the front, and gives transactions, not bytes.
 
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
