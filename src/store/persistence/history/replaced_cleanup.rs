@@ -6,8 +6,10 @@
 
 use std::path::Path;
 
-use super::listing::{KEPT_FROM_PREFIX, Listing};
+use super::listing::Listing;
+use super::loss_marks::{mark_oldest, unmark_oldest};
 use super::replaced_sets::{removable_sets, remove_empty_sets};
+use super::rules::{History, OldestSnapshot};
 use crate::persistence::disk::Disk;
 use crate::persistence::error::{AtPath, PersistenceError};
 use crate::persistence::file_names::{
@@ -27,28 +29,28 @@ pub fn follow_cleanup(
     log_dir: &Path,
     snap_dir: &Path,
 ) -> Result<(), PersistenceError> {
-    let Listing { snapshots, marks, .. } = Listing::read(disk, log_dir, snap_dir)?;
-    let Some(oldest) = snapshots.first().map(|file| file.zxid) else { return Ok(()) };
-    let marks = marks.kept_from;
-    let oldest_before = marks.last().map(|mark| mark.zxid);
-    if oldest_before == Some(oldest) {
-        return Ok(());
-    }
+    let history = History::of(Listing::read(disk, log_dir, snap_dir)?, |_| true);
+    let Some((oldest, change)) = history.oldest_snapshot() else { return Ok(()) };
+    let removed_snapshot = match change {
+        OldestSnapshot::Unchanged => return Ok(()),
+        OldestSnapshot::Gone(zxid) => Some(zxid),
+        OldestSnapshot::Unknown => None,
+    };
     let mut sets = Vec::new();
     for set in removable_sets(disk, log_dir, snap_dir)? {
         let logs = sort_data_dir(disk, &log_dir.join(&set), LOG_FILE_PREFIX)?;
         let snapshots = sort_data_dir(disk, &snap_dir.join(&set), SNAPSHOT_FILE_PREFIX)?;
         sets.push(Set { logs, snapshots });
     }
-    let outdated = oldest_before.map_or(Vec::new(), |before| find_outdated(&sets, before, oldest));
-    for file in outdated.iter().copied().chain(&marks) {
+    let outdated = removed_snapshot.map_or(Vec::new(), |gone| find_outdated(&sets, gone, oldest));
+    for file in &outdated {
         log::info!("Removing file: {}", file.path.display());
         disk.remove(&file.path).at("remove", &file.path)?;
     }
+    unmark_oldest(disk, snap_dir)?;
     let file_count: usize = sets.iter().map(|set| set.logs.len() + set.snapshots.len()).sum();
     if file_count > outdated.len() {
-        let mark = snap_dir.join(format!("{KEPT_FROM_PREFIX}.{:x}", oldest.0));
-        disk.create(&mark).at("create", &mark)?;
+        mark_oldest(disk, snap_dir, oldest)?;
     }
     if !outdated.is_empty() {
         remove_empty_sets(disk, log_dir, snap_dir)?;
@@ -59,7 +61,7 @@ pub fn follow_cleanup(
 /// The files to remove now that the oldest snapshot in place is `oldest`, and no longer `before`.
 fn find_outdated(sets: &[Set], before: Zxid, oldest: Zxid) -> Vec<&ZxidFile> {
     let was_set_aside = sets.iter().flat_map(|set| &set.snapshots).any(|file| file.zxid == before);
-    if was_set_aside || oldest < before {
+    if was_set_aside {
         return Vec::new();
     }
     // A snapshot that stays needs the logs before it.
