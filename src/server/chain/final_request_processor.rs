@@ -50,7 +50,7 @@ impl FinalRequestProcessor {
     pub fn apply(&self, work: Vec<ToApply>) {
         let server = &*self.server;
         let _busy = server.stages().apply.begin(time::elapsed_ms());
-        yielding::note_batch(work.len());
+        yielding::note_writes(work.iter().filter(|next| next.is_write()).count());
         let mut pending = PendingFlush::default();
         pending.replies.writes.reserve(work.len());
         let mut batch = Batch {

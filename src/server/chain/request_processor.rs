@@ -22,3 +22,13 @@ pub enum ToApply {
     /// A transaction whose client, if any, waits at another server.
     Txn(Arc<TxnLogEntry>),
 }
+
+impl ToApply {
+    /// A read gets here too, if a write of its session was in flight.
+    pub(super) fn is_write(&self) -> bool {
+        match self {
+            ToApply::Request(request) => request.outcome.entry.is_some(),
+            ToApply::Txn(_) => true,
+        }
+    }
+}

@@ -14,13 +14,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::Thread;
 
-use crate::common::sync::{Mutex, Rank};
+use crate::common::sync::{Mutex, Rank, yielding};
 use crate::common::time;
 
 /// As many as Java has workers.
 const TURNS_PER_CORE: usize = 2;
 /// A connection takes turns after so many packets in a row that have not entered the chain.
-const FREE_READS: u32 = 32;
+const FREE_READS: u64 = 32;
 /// A turn ends with the first packet after this time.
 const TURN_NS: i64 = 200_000;
 
@@ -48,7 +48,7 @@ struct Waiter {
 #[derive(Default)]
 struct Reader {
     /// The packets since the last one that has entered the chain.
-    reads: u32,
+    reads: u64,
     worked_ns: i64,
     /// With the time at which it began.
     turn: Option<(Arc<ReadTurns>, i64)>,
@@ -63,6 +63,9 @@ impl ReadTurns {
     pub(super) fn before_packet(self: &Arc<Self>, before_wait: impl FnOnce()) {
         READER.with_borrow_mut(|reader| {
             reader.reads = reader.reads.saturating_add(1);
+            if reader.reads.is_multiple_of(FREE_READS) {
+                yielding::note_reads(FREE_READS as usize);
+            }
             let is_over = |since_ns| time::elapsed_ns() - since_ns > TURN_NS;
             if reader.reads > FREE_READS && reader.turn.as_ref().is_none_or(|it| is_over(it.1)) {
                 reader.end_turn();
