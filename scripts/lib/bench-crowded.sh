@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # The caller sets those, and reads these.
 
 busy_rows=(idle-set100 idle-mixed busy-set1 busy-set10 busy-mixed)
-storm_rows=(storm-get storm-get8 storm-get200 storm-children storm-set storm-watch)
+storm_rows=(storm-get storm-get8 storm-get200 storm-mixed storm-children storm-set storm-watch)
 
 # ---------------------------------------------------------------- a busy host
 
@@ -43,8 +43,30 @@ busy_row() { # ROW KIND ARG...
     record_load "$1" "$2"
 }
 
+# Sets loops to the ids of the processes that keep the host busy.
+start_loops() {
+    local count
+    loops=()
+    for ((count = 2 * $(nproc); count > 0; count--)); do
+        bash -c 'while :; do :; done' &
+        loops+=($!)
+    done
+}
+
+measure_busy_limits() {
+    local loops
+    limit_row idle-set100 --workload set --window 1
+    limit_row idle-mixed --workload mixed --window 1
+    wants busy-set1 busy-set10 busy-mixed || return 0
+    start_loops
+    limit_row busy-set1 --workload set --window 1 --sessions 1
+    limit_row busy-set10 --workload set --window 1 --sessions 10
+    limit_row busy-mixed --workload mixed --window 1
+    end_jobs "${loops[@]}"
+}
+
 measure_busy_host() {
-    local kind=$1 all loops=() count server_pid
+    local kind=$1 all loops server_pid
     wants "${busy_rows[@]}" || return 0
     all=$(cores | paste -sd ,)
     start_cluster "$kind" 3
@@ -52,10 +74,7 @@ measure_busy_host() {
     warm_up "$warmup_limit"
     busy_row idle-set100 "$kind" set
     busy_row idle-mixed "$kind" mixed
-    for ((count = 2 * $(nproc); count > 0; count--)); do
-        bash -c 'while :; do :; done' &
-        loops+=($!)
-    done
+    start_loops
     busy_row busy-set1 "$kind" set --sessions 1
     busy_row busy-set10 "$kind" set --sessions 10
     busy_row busy-mixed "$kind" mixed
@@ -131,6 +150,7 @@ measure_storms() {
     storm_row storm-get "$kind" get --window 1
     storm_row storm-get8 "$kind" get --window 8
     storm_row storm-get200 "$kind" get --window 200
+    storm_row storm-mixed "$kind" mixed --read-percent 99 --window 8
     storm_row storm-children "$kind" children --names 2000 --window 1
     storm_row storm-set "$kind" set --window 8
     storm_row storm-watch "$kind" watch
