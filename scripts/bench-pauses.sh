@@ -9,6 +9,7 @@ Usage: scripts/bench-pauses.sh [OPTION]...
 
   --rows LIST       of the rows below, separated by commas (default: all)
   --duration S      whole seconds of the rows one and three (default 180)
+  --pairs N         runs of each program in the row one (default 3); the other rows run once
   --nodes N         znodes of 200 bytes in the tree (default 1500000)
   --only KIND       java or ours
   --collector NAME  only this one: G1, Parallel or Z (default: G1 and Z)
@@ -21,7 +22,7 @@ Usage: scripts/bench-pauses.sh [OPTION]...
 In two rows, 100 sessions send 3,000 requests a second, half of them writes. Each server then takes a
 snapshot about every 50 s, because snapCount is set to 100000. A latency counts from when the request
 was due.
-  one            One server.
+  one            One server. The programs take turns, while the others are idle.
   three          Three servers. After a third of the time, a follower restarts with an empty disk. After
                  two thirds, and once that follower is back, the leader is killed and started again.
 
@@ -33,8 +34,8 @@ In the other rows, 40 sessions send 400 requests a second to one server, while a
   watches        It lists 500,000 watches with wchc and wchp.
 
 Each JVM is warmed up with reads and writes, but each action runs only once. A JVM takes its heap of
-4 GiB at the start, unless JAVA_OPTS has -Xmx. Java and the binary are found as by bench-vs-java.sh.
-It needs jq.
+4 GiB at the start, unless JAVA_OPTS has -Xmx. The row one keeps the JVMs of both collectors at once.
+Java and the binary are found as by bench-vs-java.sh. It needs jq.
 
 Example: scripts/bench-pauses.sh --dir /var/tmp --rows one,three --svg pauses.svg
 EOF
@@ -43,7 +44,7 @@ EOF
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 actions=(quiet large-writes dump close watches)
 rows_all=(one three "${actions[@]}")
-rows=${rows_all[*]} pairs=1 parent=${TMPDIR:-/tmp} only='' json='' svg=''
+rows=${rows_all[*]} pairs=3 parent=${TMPDIR:-/tmp} only='' json='' svg=''
 duration=180 action_seconds=8 rate=3000 nodes=1500000 ephemerals=50000 watches=500000
 heap_options='-Xms4g -Xmx4g -XX:+AlwaysPreTouch'
 # This is Java's default. Unless it is set, zabkeeper waits for more log before a snapshot of a large tree.
@@ -56,7 +57,9 @@ snapshot_setting=snapCount=100000
 # shellcheck source=scripts/lib/bench-method.sh
 . "$root/scripts/lib/bench-method.sh"
 
-make_quick() { duration=21 rate=200 nodes=5000 ephemerals=100 watches=1000 warmup_limit=2 heap_options=-Xmx512m; }
+make_quick() {
+    pairs=1 duration=21 rate=200 nodes=5000 ephemerals=100 watches=1000 warmup_limit=2 heap_options=-Xmx512m
+}
 own_option() {
     own_arg_count=2
     case $1 in
@@ -66,7 +69,7 @@ own_option() {
     esac
 }
 for option in "$@"; do
-    [[ ! $option =~ ^--(pairs|markdown)$ ]] || other_option "$option"
+    [[ $option != --markdown ]] || other_option "$option"
 done
 parse_options "$@"
 [[ ${JAVA_OPTS:-} == *-Xmx* ]] || export JAVA_OPTS="$heap_options${JAVA_OPTS:+ $JAVA_OPTS}"
@@ -99,7 +102,7 @@ fill_and_warm_up() {
     measure_servers create --count "$nodes" --size 200 --keep
     [[ -z $flaws ]] || die "$name has not created all znodes"
     warm_up "$warmup_limit"
-    is_steady=$(figure .steady)
+    is_steady[$program]=$(figure .steady)
     sync -f "$work"
 }
 
@@ -123,7 +126,8 @@ note_event() { jq -n --arg what "$1" '{$what, at: now}' >>"$work/events"; }
 finish_clients() { # ROW
     wait "$clients" || [[ -s $work/pauses.json ]] || die "the clients of $name have failed"
     jq -c -L "$root/scripts/lib" --arg row "$1" --arg name "$name" --slurpfile events "$work/events" \
-        --argjson steady "$is_steady" 'include "pauses"; {$row, $name, $steady} + run($events)' \
+        --argjson pair "$pair" --argjson steady "${is_steady[$program]}" \
+        'include "pauses"; {$row, $name, $pair, $steady} + run($events)' \
         "$work/pauses.json" >>"$work/runs"
     say "  $1: the longest wait was $(jq '.latency_us.max / 1000 | round' "$work/pauses.json") ms"
 }
@@ -176,20 +180,43 @@ measure_watches() {
     kill "$watcher"
 }
 
-measure_one() {
-    start_server "$kind" "$work/one" 4g '4lw.commands.whitelist=*' "$snapshot_setting"
-    first_read "$work/one"
+start_one() {
+    start_server "$kind" "$work/one-$program" 4g '4lw.commands.whitelist=*' "$snapshot_setting"
+    first_read "$work/one-$program"
     fill_and_warm_up
-    if wants one; then
-        start_clients --rate "$rate" --duration "$duration"
-        finish_clients one
-    fi
+    await_idle
+}
+
+cpu_ticks() { sed 's/.*) //' "/proc/$server_pid/stat" | awk '{ print $12 + $13 }'; }
+
+is_idle() {
+    local before
+    before=$(cpu_ticks)
+    sleep 1
+    (($(cpu_ticks) - before < 5))
+}
+
+# The next program must not pay for a snapshot or a collection of this one.
+await_idle() {
+    await "the work of $name after its load" is_idle
+    sync -f "$work"
+}
+
+measure_one() {
+    select_servers "$work/one-$program"
+    start_clients --rate "$rate" --duration "$duration"
+    finish_clients one
+    await_idle
+}
+
+measure_actions() {
+    select_servers "$work/one-$program"
     measure_action quiet true
     measure_action large-writes \
         measure_servers set --sessions 1 --nodes 1 --window 100 --count 100 --size 1000000
     ! wants dump close || measure_ephemerals
     ! wants watches || measure_watches
-    remove_servers "$work/one"
+    remove_servers "$work/one-$program"
 }
 
 # ---------------------------------------------------------------- three servers
@@ -222,18 +249,35 @@ measure_three() {
     remove_servers "$work/three"
 }
 
-measure() { # KIND NAME
-    local kind=$1 name=$2
-    say "$name"
-    ! wants one "${actions[@]}" || measure_one
-    ! wants three || measure_three
+# ---------------------------------------------------------------- all programs
+
+# for_each_program COMMAND: a program is one of Java's collectors, or ours.
+for_each_program() {
+    local program kind name collector
+    for program in "${programs[@]}"; do
+        if [[ $program == ours ]]; then
+            kind=ours name=zabkeeper collector=''
+        else
+            kind=java name="Java with ${program/Z/ZGC}" collector=$program
+        fi
+        say "$name"
+        "$1"
+    done
 }
 
+declare -A is_steady
+programs=()
 collectors=${collector:-$(collector_of_options)}
-for collector in ${collectors:-G1 Z}; do
-    [[ $only == ours ]] || measure java "Java with ${collector/Z/ZGC}"
-done
-[[ $only == java ]] || measure ours zabkeeper
+[[ $only == ours ]] || read -ra programs <<<"${collectors:-G1 Z}"
+[[ $only == java ]] || programs+=(ours)
+
+! wants one "${actions[@]}" || for_each_program start_one
+if wants one; then
+    for ((pair = 1; pair <= pairs; pair++)); do for_each_program measure_one; done
+fi
+pair=1
+! wants one "${actions[@]}" || for_each_program measure_actions
+! wants three || for_each_program measure_three
 
 jq -sc --arg machine "$(machine_and_binary)" --arg java "$java_release" --argjson nodes "$nodes" \
     --arg java_options "$JAVA_OPTS" '{$machine, $java, $java_options, $nodes, runs: .}' \

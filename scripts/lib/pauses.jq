@@ -33,11 +33,11 @@ def panel_height: plot_height + 70;
 def text($class; $x; $y): @html "<text class=\"\($class)\" x=\"\($x)\" y=\"\($y)\">\(.)</text>";
 def colour: {zabkeeper: "#3b8eea", "Java with ZGC": "#a371f7"}[.] // "#e16f24";
 
-# Draws the runs of one row above the line $bottom.
+# Draws one run of each program above the line $bottom.
 def panel($bottom): (.[0].longest_us | length) as $seconds | ($bottom - plot_height) as $top
     | def x: left + (right - left) * . / $seconds | round;
     def y: [$bottom - decade_height * ([. / 1000, 1] | max | log10), $top] | max | round;
-    ({one: "One server", three: "Three servers"}[.[0].row] | text("bold"; left; $top - 10)),
+    ({one: "One server, run \(.[0].pair)", three: "Three servers"}[.[0].row] | text("bold"; left; $top - 10)),
     (map(select(.trouble != []) | .name) | select(. != [])
         | "Incomplete, see the report: \(join(", "))" | text("bold end"; right; $top + 16)),
     (decades | to_entries[] | ($bottom - decade_height * .key) as $y
@@ -49,7 +49,8 @@ def panel($bottom): (.[0].longest_us | length) as $seconds | ($bottom - plot_hei
             .longest_us | to_entries | map("\(.key | x),\(.value | y)") | join(" "))\"/>"),
     (.[-1].events[] | (.second | x) as $x | .what | text("soft middle"; $x; $top - 10));
 
-def plot: (.runs | map(select(.row == "one" or .row == "three")) | group_by(.row)) as $panels
+def plot: (.runs | map(select(.row == "one" or .row == "three")) | group_by([.row, .pair]))
+    as $panels
     | (100 + panel_height * ($panels | length)) as $height
     | "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"830\" height=\"\($height)\" viewBox=\"0 0 830 \($height)\">",
     "<style>
