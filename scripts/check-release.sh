@@ -119,6 +119,17 @@ check_version() { # BINARY
   fi
 }
 
+# Users have no checkout around the binary, so all that it needs must be inside it.
+check_outside_the_checkout() ( # BINARY
+  local home
+  home="$(mktemp -d)"
+  trap '[ ! -e "$home/cluster" ] || "$1" cluster clean --dir "$home/cluster"; rm -rf "$home"' EXIT
+  cd "$home"
+  "$1" cluster start --dir cluster
+  "$1" cluster cli --dir cluster create /hello world
+  "$1" compare story --recorded zxid-decides
+)
+
 build_packages() {
   rm -rf "$results/package" "$results/unpacked"
   scripts/package.sh --output "$results/package"
@@ -126,6 +137,7 @@ build_packages() {
   mkdir "$results/unpacked"
   tar -xzf "$results"/package/zabkeeper-*.tar.gz -C "$results/unpacked" --strip-components=1
   check_version "$binary"
+  check_outside_the_checkout "$binary"
 }
 
 need_packages() { has_passed packages || cannot_run "the step packages has not passed"; }
@@ -176,6 +188,7 @@ install_from_git() {
   cargo install --locked --git "file://$PWD" --rev "$commit" --target-dir "$PWD/target" \
     --root "$results/installed"
   check_version "$results/installed/bin/zabkeeper"
+  check_outside_the_checkout "$results/installed/bin/zabkeeper"
 }
 
 clear_environment() {

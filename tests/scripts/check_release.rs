@@ -11,11 +11,11 @@ use crate::Outcome;
 const STAND_IN: &str = r#"#!/bin/bash
 set -e
 name=${0##*/}
-[[ $1 == version || $name == dpkg-deb ]] || echo "$name" >>"$HOME/calls"
+[[ $1 =~ ^(version|cluster)$ || $2 == story || $name == dpkg-deb ]] || echo "$name" >>"$HOME/calls"
 [ ! -e "$HOME/$name.hook" ] || . "$HOME/$name.hook"
 case "$name $1" in
 "zabkeeper version") echo "3.9.4-zabkeeper-1.0.0-g$(git rev-parse --short=12 HEAD)$suffix, built" ;;
-"zabkeeper compare") echo "{\"cases\": [$cases]}" >"$4" && [ -z "$cases" ] ;;
+"zabkeeper compare") [ "$2" = story ] || { echo "{\"cases\": [$cases]}" >"$4" && [ -z "$cases" ]; } ;;
 "cargo install") install -D "$0" "${!#}/bin/zabkeeper" ;;
 "dpkg-deb --extract") install -D "$0" "$3/usr/bin/zabkeeper" ;;
 "package.sh --output")
@@ -157,6 +157,20 @@ fn nothing_prebuilt_or_uncommitted_is_checked() {
     project.hook("zabkeeper", "suffix=-dirty");
     let parts = ["FAILED packages", "no clean build", "COULD NOT RUN images", "FAILED install"];
     project.check("packages images install", 1, &parts);
+}
+
+#[test]
+fn the_archive_and_the_installed_binary_must_run_a_cluster_and_a_story_outside_the_checkout() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
+    let project = Project::new();
+    project.hook("zabkeeper", "[[ $1 == version || $PWD != $HOME/* ]]");
+    project.check("packages install", 0, &[]);
+    for command in ["cluster start", "cluster cli", "compare story"] {
+        project.hook("zabkeeper", &format!("[[ $* != '{command} '* ]]"));
+        project.check("packages install", 1, &["FAILED packages", "FAILED install"]);
+    }
 }
 
 #[test]
