@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
-    assert_children, create_children, kill_all_and_start, shell, start_with_leader_3,
+    assert_children, create_children, kill_all_and_start, read, shell, start_with_leader_3,
 };
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
@@ -151,6 +151,50 @@ fn a_later_epoch_without_its_logs_does_not_win() {
     }
     cluster.start_all();
     assert_children(&cluster, "/new", 20);
+}
+
+/// Nothing marks the log as short, because a start without logs changes no epoch file. The simulator's
+/// checker allows for that.
+#[test]
+fn a_voter_that_has_got_only_part_of_its_logs_back_wins_with_its_epoch_as_in_java() {
+    for target in [J, Z] {
+        let setup = ClusterSetup::new(&[target; 3]).log_elsewhere();
+        let Some(mut cluster) = setup.is_possible().then(|| Cluster::prepare(&setup)) else {
+            continue;
+        };
+        start_with_leader_3(&mut cluster);
+        create_children(&mut cluster.node(3).session(), "/old", 5);
+        restart_for_snapshots(&mut cluster);
+        let snapshots = cluster.node(3).version_dir();
+        shell(&snapshots, "mkdir ../early && cp snapshot.* ../early");
+        let remove_later_snapshots = || shell(&snapshots, "rm snapshot.* && cp ../early/* .");
+        let mut client = cluster.node(3).session();
+        let short_end = cluster.await_same_logs(&[1, 2, 3]);
+        create_children(&mut client, "/new", 20);
+        cluster.await_same_logs(&[1, 2, 3]);
+        // Only 2 and 3 reach the next epoch.
+        cluster.node_mut(1).kill();
+        cluster.restart(2);
+        cluster.await_serving(&[2, 3]);
+        lose_logs(&mut cluster, 3);
+        remove_later_snapshots();
+        cluster.start_node(3);
+        (2..=3).for_each(|id| cluster.node(id).pause());
+        (2..=3).for_each(|id| cluster.node_mut(id).kill());
+
+        // What a power failure during that DIFF leaves.
+        remove_later_snapshots();
+        let binary = env!("CARGO_BIN_EXE_zabkeeper");
+        let chop = format!("'{binary}' txn-log-toolkit --chop --zxid {} $log", short_end.0);
+        let line = format!("log=$(ls log.*) && {chop} && mv $log.chopped* $log");
+        shell(&cluster.node(3).txn_log_dir(), &line);
+
+        cluster.spawn(1);
+        cluster.start_node(3);
+        let mut client = cluster.node(3).session();
+        assert!(read(&mut client, "/old").is_some(), "{target}");
+        assert!(read(&mut client, "/new").is_none(), "{target}");
+    }
 }
 
 #[test]

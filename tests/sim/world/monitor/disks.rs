@@ -114,7 +114,8 @@ impl Disks {
             "epochs-never-fall",
             "{old:?} becomes {new:?}"
         );
-        // Only at this moment: a later leader may cut off what this epoch has not committed.
+        // Only at this moment: a later leader may cut off what this epoch has not committed. An epoch
+        // from before a loss of logs promises nothing, as in Java (`tests/ensemble/election/lost_logs.rs`).
         if epoch > old.current_epoch.max(new.outdated_epoch) {
             if !history.has_leader(epoch) {
                 // It has told no learner yet.
