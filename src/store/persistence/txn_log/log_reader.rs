@@ -26,6 +26,12 @@ pub const RECORD_BYTES_MAX: u64 = 64 << 20;
 /// The number of bytes to read at once.
 pub(crate) const WINDOW_BYTES: usize = 1 << 20;
 
+#[cfg(test)]
+thread_local! {
+    /// What this thread's readers were asked for. It measures their work without a clock.
+    pub(crate) static EXAMINED_BYTES: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
 /// A reader of one log file.
 pub(crate) struct LogReader {
     pub(crate) path: PathBuf,
@@ -97,6 +103,8 @@ impl LogReader {
         if offset.checked_add(bytes as u64).is_none_or(|end| end > self.size) {
             return Ok(None);
         }
+        #[cfg(test)]
+        EXAMINED_BYTES.set(EXAMINED_BYTES.get() + bytes);
         let from =
             offset.checked_sub(self.window_start).and_then(|from| usize::try_from(from).ok());
         if let Some(from) = from

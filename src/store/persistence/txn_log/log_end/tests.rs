@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::super::log_reader::EXAMINED_BYTES;
 use super::super::sync_mark;
 use super::*;
 use crate::jute::OutputExt;
@@ -369,11 +370,11 @@ fn the_cost_of_an_unreadable_record_does_not_grow_with_what_its_data_look_like()
         batch.after[begin..begin / SECTOR * SECTOR + SECTOR].fill(0);
         let end = batch.end() / SECTOR * SECTOR;
         batch.after[end..].fill(0);
-        let started = std::time::Instant::now();
+        EXAMINED_BYTES.set(0);
         assert_eq!(read(&batch.after).0, Ok(vec![1]), "{data:?}");
-        // Takes milliseconds. It would take minutes if each head cost a checksum of the length that
-        // it claims.
-        assert!(started.elapsed().as_secs() < 20, "{data:?} {:?}", started.elapsed());
+        // The search reads a head at each byte. It must not read the megabyte that each one claims.
+        let passes = EXAMINED_BYTES.get() / batch.after.len();
+        assert!((1..2 * RECORD_HEAD_BYTES).contains(&passes), "{data:?}: {passes}");
     }
 }
 
