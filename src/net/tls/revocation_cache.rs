@@ -502,13 +502,16 @@ mod tests {
             let never = Instant::now() + FORGET;
             let (cache, sources) = (&cache, [RevocationSource { url, request: None }]);
             let waiting = scope.spawn(move || cache.get(&sources, never, end).err());
-            let silent = listener.accept().unwrap();
+            let (mut silent, _) = listener.accept().unwrap();
+            io::Read::read_exact(&mut silent, &mut [0]).unwrap();
             wire.shutdown(Shutdown::Both).unwrap();
             assert_eq!(waiting.join().unwrap().as_deref(), Some("its server is slow"));
             silent
         });
-        let start = Instant::now();
+        let shared = Arc::clone(&cache.shared);
         drop(cache);
-        assert!(start.elapsed() < Duration::from_secs(8), "the answer may take ten");
+        let state = shared.state.lock();
+        let problem = state.entries.values().next().unwrap().problem.as_deref().unwrap();
+        assert_eq!(problem, "no answer of HTTP", "the request must not end by its timeout");
     }
 }
