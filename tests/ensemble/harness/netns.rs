@@ -178,6 +178,17 @@ impl Hosts {
         connections.lines().all(|line| line.split_whitespace().nth(1) == Some("0"))
     }
 
+    /// The pause in ms before `from` retransmits to `to`, once one has gone unanswered `attempts` times.
+    pub fn retransmission_pause_ms(&self, from: usize, to: usize, attempts: u32) -> Option<u32> {
+        let arguments = ["-HOnti", "state", "established", "dst", &peer_ip(to).to_string()];
+        let output = self.host(from).enter(Command::new("ss").args(arguments)).output().unwrap();
+        String::from_utf8(output.stdout).unwrap().lines().find_map(|line| {
+            let field = |name| line.split_whitespace().find_map(|it| it.strip_prefix(name));
+            let backoff: u32 = field("backoff:")?.parse().unwrap();
+            (backoff >= attempts).then(|| field("rto:").unwrap().parse().unwrap())
+        })
+    }
+
     /// Gives a host another address for other servers.
     pub fn add_address(&self, id: usize, address: Ipv4Addr) {
         ip(&format!("-n n{id} addr add {address}/24 dev eth0"));

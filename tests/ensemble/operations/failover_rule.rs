@@ -246,7 +246,7 @@ fn a_leader_that_stops_first_expires_the_locks_that_it_has_delayed() {
 #[test]
 fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
     within(|| {
-        let mut cluster = Cluster::prepare(&patient(&[Z; 3]).conf("syncLimit=24").hosts());
+        let mut cluster = Cluster::prepare(&patient(&[Z; 3]).hosts());
         start_with_leader_3(&mut cluster);
         if !Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists() {
             cluster.node(3).await_log("The pauses between TCP retransmissions are not limited");
@@ -256,9 +256,17 @@ fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
         }
         let (mut client, epoch) =
             (cluster.node(1).session(), cluster.node(1).epoch("currentEpoch"));
+        let mut writer = cluster.node(1).session();
         cluster.hosts().separate(&[&[1], &[2], &[3]]);
-        // Without a limit, TCP tries after 6.6 s and then after 13 s.
-        std::thread::sleep(Duration::from_millis(7500));
+        // Gives the follower something to retransmit. The leader has its pings.
+        send_create(&mut writer, "/during");
+        for (from, to) in [(3, 1), (1, 3)] {
+            let pause_ms = cluster.await_that("five retransmissions", || {
+                cluster.hosts().retransmission_pause_ms(from, to, 5)
+            });
+            // A fifth of syncLimit. Without a limit, the pause has doubled to at least 6.4 s.
+            assert!(pause_ms <= 6000, "{from} pauses for {pause_ms} ms");
+        }
         cluster.hosts().heal();
         create(&mut client, "/after", b"");
         assert_eq!(cluster.node(1).epoch("currentEpoch"), epoch);
