@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
-use std::time::Duration;
 
 use zabkeeper::compare::drive::words::numbers_masked;
 use zabkeeper::jute::Jute;
@@ -242,33 +241,45 @@ scenario!(packets_are_counted_as_java_counts_them on PLAIN, |s| {
     wait_for_quiet(s);
     let mut a = s.client("a");
     let mut b = s.client("b");
-    let wait_for_count = || {
-        if s.server.target() == Target::Java {
-            // It counts a packet after the client has it, and nothing tells when.
-            std::thread::sleep(Duration::from_millis(200));
-        }
+    // Java counts a packet as sent after the client has it, so each count is awaited.
+    let are_replies_counted = || {
+        let cons = s.server.word("cons");
+        let mut sessions = cons.lines().filter(|line| line.contains(",sid="));
+        let is_counted = |line: &str| {
+            let field = |name| line.split(',').find_map(|field| field.strip_prefix(name));
+            field("recved=").unwrap() == field("sent=").unwrap()
+        };
+        sessions.all(is_counted).then_some(())
     };
-    wait_for_count();
+    wait_until(super::support::TIMEOUT, are_replies_counted).expect("each packet has a reply");
     s.server.word("srst");
     s.server.word("crst");
-    let counts = |what: &str| {
-        wait_for_count();
-        let srvr = s.server.word("srvr");
-        let count = |name: &str| {
-            srvr.lines().find(|line| line.starts_with(name)).unwrap_or_default().to_owned()
-        };
-        s.note(format!("{what}: {}, {}", count("Received: "), count("Sent: ")));
+    // Each question after the first adds one to both counts.
+    let mut repeats = 0;
+    let mut counts = |what: &str, events: u64| {
+        let mut srvr = String::new();
+        let counted = wait_until(super::support::TIMEOUT, || {
+            repeats += u64::from(!srvr.is_empty());
+            srvr = s.server.word("srvr");
+            let [received, sent] = ["Received: ", "Sent: "].map(|name| {
+                let count = srvr.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+                count.parse::<u64>().unwrap() - repeats
+            });
+            (sent >= received + events).then_some((received, sent))
+        });
+        let (received, sent) = counted.unwrap_or_else(|| panic!("{what}: {srvr}"));
+        s.note(format!("{what}: Received: {received}, Sent: {sent}"));
     };
-    counts("at the beginning");
+    counts("at the beginning", 0);
     for _ in 0..10 {
         a.ping();
     }
-    counts("10 pings later");
+    counts("10 pings later", 0);
     a.get("/t", true);
     b.add_watch("/t", 1);
     a.set("/t", "x", -1);
     b.ping();
-    counts("a read, two watches, a write, two events, a ping later");
+    counts("a read, two watches, a write, two events, a ping later", 2);
     let cons = s.server.word("cons");
     for peer in [&a, &b] {
         let id = format!("sid={:#x},", peer.id);
@@ -285,9 +296,9 @@ scenario!(packets_are_counted_as_java_counts_them on PLAIN, |s| {
     a.exists("/missing", false);
     a.auth("digest", "x:y");
     a.set("/missing", "x", -1);
-    counts("three more");
+    counts("three more", 2);
     b.close();
-    counts("and a close");
+    counts("and a close", 2);
 });
 
 scenario!(watch_words on PLAIN, |s| {
