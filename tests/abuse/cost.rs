@@ -1,6 +1,10 @@
 //! Measures the cost of an attack: the server's memory, and the waits of two other clients with
 //! small requests. One reads and one writes, so that a waiting write does not hold up the reads.
+//!
+//! A wait is counted in ordinary reads: how many the server could have answered with the work that it
+//! did meanwhile. That number depends neither on the machine's speed nor on its load.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,11 +14,11 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 
-use crate::support::server::TestServer;
+use crate::support::server::{Setup, Target, TestServer};
 
 pub const MIB: u64 = 1 << 20;
-/// A bound for the waits of others, as [`Wait`] counts them.
-pub const SOON: Duration = Duration::from_millis(1500);
+/// A bound for the waits of others, in ordinary reads.
+pub const SOON: u64 = 15_000;
 
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -23,6 +27,23 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// A server is blocked if it neither computes nor waits for a core for this long.
 const BLOCKED: Duration = Duration::from_secs(10);
+
+/// The CPU time of an undisturbed server for one small read of a client that waits for each answer.
+static ORDINARY_READ: LazyLock<Duration> = LazyLock::new(|| {
+    const READS: u32 = 5000;
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let mut client = ProbingClient::new(&server);
+    let request = GetDataRequest { path: client.path.clone(), watch: false };
+    let before = cpu_time(client.pid);
+    for _ in 0..READS {
+        assert_eq!(client.connection.call(1, OpCode::GetData, &request).unwrap().header.err, 0);
+    }
+    (cpu_time(client.pid) - before) / READS
+});
+
+fn in_reads(work: Duration) -> u64 {
+    work.div_duration_f64(*ORDINARY_READ) as u64
+}
 
 /// The time that the server makes a client wait. A busy machine makes clients wait too, but gives
 /// the server no CPU time meanwhile. So a wait counts only as far as the server has computed during
@@ -69,20 +90,20 @@ fn cpu_time(pid: u32) -> Duration {
 pub struct AttackCost {
     /// By how many bytes the server's own memory (without mapped files) grew at its highest.
     pub memory_bytes: u64,
-    /// The longest wait for a ping or a getData of another client.
-    pub read_wait: Duration,
-    /// The longest wait for a setData of another client.
-    pub write_wait: Duration,
+    /// The longest wait for a ping or a getData of another client, in ordinary reads.
+    pub read_wait: u64,
+    /// The same for a setData.
+    pub write_wait: u64,
 }
 
 impl AttackCost {
     /// Fails the test when the attack cost more than `memory_bytes`, or anybody waited longer than `wait`.
     #[track_caller]
-    pub fn assert_within(&self, memory_bytes: u64, wait: Duration) {
-        eprintln!("{self:?}");
+    pub fn assert_within(&self, memory_bytes: u64, wait: u64) {
+        eprintln!("{self:?}; a read takes {:?}", *ORDINARY_READ);
         let is_within =
             self.memory_bytes <= memory_bytes && self.read_wait <= wait && self.write_wait <= wait;
-        assert!(is_within, "more than {memory_bytes} bytes or {wait:?}: {self:?}");
+        assert!(is_within, "more than {memory_bytes} bytes or {wait} reads: {self:?}");
     }
 }
 
@@ -119,7 +140,7 @@ pub fn measure_cost(server: &TestServer, attack: impl FnOnce()) -> AttackCost {
         let attacked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(attack));
         is_over.store(true, Ordering::Relaxed);
         let [read_wait, write_wait] =
-            clients.map(|client| client.join().expect("the probing client was served"));
+            clients.map(|client| in_reads(client.join().expect("the probing client was served")));
         let memory_bytes = memory.join().expect("the memory was read");
         if let Err(failure) = attacked {
             std::panic::resume_unwind(failure);

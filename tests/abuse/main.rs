@@ -1,5 +1,5 @@
 //! Clients that try to harm the server and its other clients. Each case starts a server, lets one
-//! client do its worst, and limits the costs: memory, and the time that another client waits.
+//! client do its worst, and limits the costs: memory, and the work that another client waits for.
 //!
 //! A case is a function in the file of its topic:
 //!
