@@ -147,14 +147,15 @@ fn a_mistake_is_named_with_its_line_before_anything_starts() {
 }
 
 #[test]
-fn the_stories_of_the_manual_are_valid_and_the_readme_has_a_shipped_one() {
-    let examples = include_str!("../../docs/reference/compare-story.md").split("```text\n").skip(1);
+fn the_stories_of_the_manual_are_valid_and_include_a_shipped_one() {
+    let page = include_str!("../../docs/reference/compare-story.md");
+    let examples = page.split("```text\n").skip(1);
     let stories = examples.map(|it| parse("manual", it.split_once("```").unwrap().0).unwrap());
     assert!(stories.count() >= 3);
     let folder = Folder::with("");
     assert_eq!(folder.run("--list", 0).lines().count(), SHIPPED.len());
     let printed = folder.run("--print zxid-decides", 0);
-    assert!(include_str!("../../README.md").contains(&format!("```text\n{printed}```")));
+    assert!(page.contains(&format!("```text\n{printed}```")));
 }
 
 #[test]

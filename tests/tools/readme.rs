@@ -67,7 +67,7 @@ fn every_block_is_run_here_or_says_why_not() {
     let marks = README.split("\n```sh\n").filter_map(|before| before.lines().last());
     let marks: Vec<&str> = marks.take(README.matches("```sh").count()).collect();
     let tested = marks.into_iter().filter(|mark| !mark.starts_with("<!-- not run: "));
-    let expected = ["clone", "replace", "cluster", "mixed"];
+    let expected = ["clone", "replace", "cluster"];
     assert_eq!(tested.collect::<Vec<_>>(), expected.map(|name| format!("<!-- tested: {name} -->")));
 }
 
@@ -82,7 +82,7 @@ fn a_secured_cluster_keeps_its_data_when_the_java_node_is_replaced() {
     if java_home().is_none() {
         return;
     }
-    let text = run(&commands(README, "mixed"));
+    let text = run(&commands(include_str!("../../docs/start/local-cluster.md"), "mixed"));
     assert!(text.contains(" java ") && text.contains("\nyes\n"), "{text}");
 }
 
