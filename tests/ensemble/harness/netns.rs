@@ -178,9 +178,16 @@ impl Hosts {
         connections.lines().all(|line| line.split_whitespace().nth(1) == Some("0"))
     }
 
-    /// The pause in ms before `from` retransmits to `to`, once one has gone unanswered `attempts` times.
-    pub fn retransmission_pause_ms(&self, from: usize, to: usize, attempts: u32) -> Option<u32> {
-        let arguments = ["-HOnti", "state", "established", "dst", &peer_ip(to).to_string()];
+    /// The pause in ms before `from` retransmits to `to`, once it has tried `attempts` times in vain.
+    /// Looks at the connection that has `port` at one end.
+    pub fn retransmission_pause_ms(
+        &self,
+        [from, to]: [usize; 2],
+        port: u16,
+        attempts: u32,
+    ) -> Option<u32> {
+        let filter = format!("dst {} and ( sport {port} or dport {port} )", peer_ip(to));
+        let arguments = ["-HOnti", "state", "established", &filter];
         let output = self.host(from).enter(Command::new("ss").args(arguments)).output().unwrap();
         String::from_utf8(output.stdout).unwrap().lines().find_map(|line| {
             let field = |name| line.split_whitespace().find_map(|it| it.strip_prefix(name));

@@ -260,9 +260,10 @@ fn a_long_loss_of_packets_within_sync_limit_ends_no_connection_to_the_leader() {
         cluster.hosts().separate(&[&[1], &[2], &[3]]);
         // Gives the follower something to retransmit. The leader has its pings.
         send_create(&mut writer, "/during");
+        let port = cluster.node(3).quorum_port();
         for (from, to) in [(3, 1), (1, 3)] {
             let pause_ms = cluster.await_that("five retransmissions", || {
-                cluster.hosts().retransmission_pause_ms(from, to, 5)
+                cluster.hosts().retransmission_pause_ms([from, to], port, 5)
             });
             // A fifth of syncLimit. Without a limit, the pause has doubled to at least 6.4 s.
             assert!(pause_ms <= 6000, "{from} pauses for {pause_ms} ms");
