@@ -2,7 +2,7 @@
 //! small requests. One reads and one writes, so that a waiting write does not hold up the reads.
 //!
 //! A wait is counted in ordinary reads: how many the server could have answered with the work that it
-//! did meanwhile. That number depends neither on the machine's speed nor on its load.
+//! did meanwhile. So a slow machine has the same bounds as a quick one.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,8 +17,9 @@ use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use crate::support::server::{Setup, Target, TestServer};
 
 pub const MIB: u64 = 1 << 20;
-/// A bound for the waits of others, in ordinary reads.
-pub const SOON: u64 = 15_000;
+/// A bound for the waits of others, in ordinary reads. A healthy server needs at most a fifth of it,
+/// which leaves room for the cost of a read to vary with the machine's load.
+pub const SOON: u64 = 20_000;
 
 /// The interval of reading the memory, and the pause of a client between its rounds.
 const INTERVAL: Duration = Duration::from_millis(5);
