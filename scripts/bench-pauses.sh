@@ -22,7 +22,7 @@ Usage: scripts/bench-pauses.sh [OPTION]...
 In two rows, 100 sessions send 3,000 requests a second, half of them writes. Each server then takes a
 snapshot about every 50 s, because snapCount is set to 100000. A latency counts from when the request
 was due.
-  one            One server. The programs take turns, while the others are idle.
+  one            One server. The programs take turns, while the others are paused.
   three          Three servers. After a third of the time, a follower restarts with an empty disk. After
                  two thirds, and once that follower is back, the leader is killed and started again.
 
@@ -184,7 +184,7 @@ start_one() {
     start_server "$kind" "$work/one-$program" 4g '4lw.commands.whitelist=*' "$snapshot_setting"
     first_read "$work/one-$program"
     fill_and_warm_up
-    await_idle
+    pause_one
 }
 
 cpu_ticks() { sed 's/.*) //' "/proc/$server_pid/stat" | awk '{ print $12 + $13 }'; }
@@ -196,21 +196,28 @@ is_idle() {
     (($(cpu_ticks) - before < 5))
 }
 
-# The next program must not pay for a snapshot or a collection of this one.
-await_idle() {
+# The next program must not pay for a snapshot of this one, nor for a collection that an idle JVM starts.
+pause_one() {
     await "the work of $name after its load" is_idle
+    kill -STOP "$server_pid"
     sync -f "$work"
 }
 
-measure_one() {
+resume_one() {
     select_servers "$work/one-$program"
+    kill -CONT "$server_pid"
+    await "the work of $name after its pause" is_idle
+}
+
+measure_one() {
+    resume_one
     start_clients --rate "$rate" --duration "$duration"
     finish_clients one
-    await_idle
+    pause_one
 }
 
 measure_actions() {
-    select_servers "$work/one-$program"
+    resume_one
     measure_action quiet true
     measure_action large-writes \
         measure_servers set --sessions 1 --nodes 1 --window 100 --count 100 --size 1000000

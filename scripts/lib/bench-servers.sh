@@ -152,6 +152,7 @@ stop_server() {
     [[ -n $launched ]] || return 0
     local waited=0
     kill "${server_pid:-$launched}" 2>/dev/null || true
+    kill -CONT "${server_pid:-$launched}" 2>/dev/null || true # It may be paused.
     while kill -0 "$launched" 2>/dev/null; do
         ((waited += 1))
         if ((waited > 300)); then

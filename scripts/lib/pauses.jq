@@ -14,13 +14,15 @@ def ms: . / 1000 | number;
 def longest_by_phase: .longest_us as $longest | [0, .events[].second, ($longest | length)] as $bounds
     | [range(1; $bounds | length) | $longest[$bounds[. - 1]:$bounds[.]] | max | values | ms] | join("; ");
 
+def title: if .row == "one" then "one, run \(.pair)" else .row end;
+
 def report: ([.machine, .java, "\(.nodes) znodes"] - [""] | join("; ")), "",
     (.runs | [["row", "server", "p50, ms", "p99, ms", "p99.9, ms", "longest, ms", "in each third"]] + [
         (map(.row) | distinct[]) as $row | .[] | select(.row == $row)
-        | [.row, .name, (.latency_us | .p50, .p99, .p999, .max | ms),
+        | [title, .name, (.latency_us | .p50, .p99, .p999, .max | ms),
             if .row == "three" then longest_by_phase else "" end]] | table(2)),
-    (.runs[] | select(.trouble != []) | "", "\(.row), \(.name): \(.trouble | join("; "))"),
-    (.runs[] | select(.steady == false) | "", "\(.row), \(.name): not steady after the warm-up");
+    (.runs[] | select(.trouble != []) | "", "\(title), \(.name): \(.trouble | join("; "))"),
+    (.runs[] | select(.steady == false and .pair == 1) | "", "\(.row), \(.name): not steady after the warm-up");
 
 def left: 70;
 def right: 800;
