@@ -119,7 +119,7 @@ check_version() { # BINARY
   fi
 }
 
-# Users have no checkout around the binary, so all that it needs must be inside it.
+# The tests run in the checkout, and users do not.
 check_outside_the_checkout() ( # BINARY
   local home
   home="$(mktemp -d)"
