@@ -64,7 +64,7 @@ impl Budget {
         }
     }
 
-    /// The debt has a limit, so that the yields return soon after a storm.
+    /// The budget has a lower limit too, so that the yields return soon after a storm.
     fn spend_on_reads(&self, reads: usize) {
         let room_ns = self.0.load(Ordering::Relaxed) + BUDGET_NS_MAX;
         let spent_ns = room_ns.min(reads as i64 * READ_NS);
