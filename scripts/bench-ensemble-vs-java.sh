@@ -98,7 +98,6 @@ measure_limits() {
     limit_row multi1 --workload multi --window 1
     limit_row multi1-bulk --workload multi --window 1
     limit_row create8 --workload create
-    measure_busy_limits
     wants single || return 0
     bare --workload set --sessions 1 --window 1
     record single 'setData p50, leader' us less limit "$(figure .latency_us.p50)"

@@ -43,30 +43,8 @@ busy_row() { # ROW KIND ARG...
     record_load "$1" "$2"
 }
 
-# Sets loops to the ids of the processes that keep the host busy.
-start_loops() {
-    local count
-    loops=()
-    for ((count = 2 * $(nproc); count > 0; count--)); do
-        bash -c 'while :; do :; done' &
-        loops+=($!)
-    done
-}
-
-measure_busy_limits() {
-    local loops
-    limit_row idle-set100 --workload set --window 1
-    limit_row idle-mixed --workload mixed --window 1
-    wants busy-set1 busy-set10 busy-mixed || return 0
-    start_loops
-    limit_row busy-set1 --workload set --window 1 --sessions 1
-    limit_row busy-set10 --workload set --window 1 --sessions 10
-    limit_row busy-mixed --workload mixed --window 1
-    end_jobs "${loops[@]}"
-}
-
 measure_busy_host() {
-    local kind=$1 all loops server_pid
+    local kind=$1 all loops=() count server_pid
     wants "${busy_rows[@]}" || return 0
     all=$(cores | paste -sd ,)
     start_cluster "$kind" 3
@@ -74,7 +52,10 @@ measure_busy_host() {
     warm_up "$warmup_limit"
     busy_row idle-set100 "$kind" set
     busy_row idle-mixed "$kind" mixed
-    start_loops
+    for ((count = 2 * $(nproc); count > 0; count--)); do
+        bash -c 'while :; do :; done' &
+        loops+=($!)
+    done
     busy_row busy-set1 "$kind" set --sessions 1
     busy_row busy-set10 "$kind" set --sessions 10
     busy_row busy-mixed "$kind" mixed
