@@ -27,7 +27,8 @@ on a million znodes in the row empty.
 
 In the rows busy-*, two busy processes for each core run beside the servers. The rows idle-* have the same
 servers without them. In the rows storm-*, 250 sessions load the leader, which has one core to itself.
-Five bystanders read there, and five write at a follower, each ten times a second.
+Five bystanders read there, and five write at a follower, each ten times a second. In a virtual
+machine, their p99 says little about the server if the row's steal time is as long.
 
 Java is found as bench-vs-java.sh finds it: ZK_JAVA, ZOOKEEPER_HOME, 3.10.0 or Debian's package.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.

@@ -84,9 +84,12 @@ read_report() { # NAME
     flaws=$(figure 'if .trouble then "trouble" else "" end')
 }
 
+# The time for which a hypervisor has kept the cores from running. One such pause decides a p99.
+stolen_ms() { awk -v hz="$(getconf CLK_TCK)" '$1 == "cpu" { printf "%.0f", $9 * 1000 / hz }' /proc/stat; }
+
 storm_row() { # ROW KIND ARG...
     wants "$1" || return 0
-    local epoch name clients=() closed=0 warmup=3
+    local epoch name stolen clients=() closed=0 warmup=3
     local bystander=(--sessions 5 --rate 50 --window 0 --nodes 5 --warmup 1 --duration "$duration")
     case $3 in # The first load has not run their code.
     children | watch)
@@ -101,11 +104,13 @@ storm_row() { # ROW KIND ARG...
     clients+=($!)
     # It prints a line each second.
     while (($(wc -l <"$work/storm.log") < warmup)) && kill -0 $! 2>/dev/null; do sleep 0.1; done
+    stolen=$(stolen_ms)
     storm_client reader 3 get "${bystander[@]}" &
     clients+=($!)
     storm_client writer 1 set "${bystander[@]}" &
     clients+=($!)
     wait "${clients[@]}" || true # The reports tell of trouble.
+    stolen=$(($(stolen_ms) - stolen))
     for name in reader writer storm; do
         read_report "$name"
         closed=$((closed + $(figure .sessions_lost)))
@@ -113,6 +118,7 @@ storm_row() { # ROW KIND ARG...
     done
     record "$1" throughput "$(figure .unit)/s" more "$2" "$(figure .throughput)"
     record "$1" 'closed connections' count less "$2" "$closed"
+    record "$1" 'steal time' ms less "$2" "$stolen"
     record "$1" elections count less "$2" $(($(epoch_of_leader) - epoch))
 }
 
