@@ -31,12 +31,13 @@ top="${script%/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
-usual=(checks packages tests java-releases images hosts faults java-failover seeds mutants long-tls install)
+usual=(checks packages tests stories java-releases images hosts faults java-failover seeds mutants long-tls install)
 steps=("${usual[@]}" applications kubernetes arm64)
 declare -A purposes=(
   [checks]="formatting, lints, documentation and cargo deny"
   [packages]="the release build, the archive and the Debian packages"
-  [tests]="scripts/test.sh --all, without what the next two steps run"
+  [tests]="scripts/test.sh --all, without what the next three steps run"
+  [stories]="the stories and the table of files, on Java, on the last release and on this commit"
   [java-releases]="migrations from Java 3.4 to 3.10"
   [images]="the images and the service, with the Debian package's binary"
   [hosts]="the archive's binary with glibc 2.17, in Debian 11, and on Debian 12's kernel"
@@ -50,6 +51,7 @@ declare -A purposes=(
   [kubernetes]="the Helm chart on a cluster"
   [arm64]="the packages for arm64, under qemu"
 )
+stories=(file_table::the_ story::the_records_ story::the_shipped_ story::the_last_release_)
 # The exit code of a step that could not run, as in Automake.
 could_not_run=77
 # From tests/support/skip.rs.
@@ -71,8 +73,9 @@ run_step() { # STEP
     packages) build_packages ;;
     tests)
       scripts/test.sh --all -- -- --skip=java_releases::java_3_ \
-        --skip=the_images_and_the_service_run_in_containers
+        --skip=the_images_and_the_service_run_in_containers "${stories[@]/#/--skip=}"
       ;;
+    stories) scripts/test.sh -- --test compare -- --include-ignored --show-output "${stories[@]}" ;;
     java-releases) scripts/test-java-releases.sh ;;
     images)
       use_debian_binary
