@@ -52,6 +52,28 @@ declare -A purposes=(
   [arm64]="the packages for arm64, under qemu"
 )
 stories=(file_table::the_ story::the_records_ story::the_shipped_ story::the_last_release_)
+# Every step reads all files but these.
+special_files='docs/|tests/|packaging/|\.ci/|\.github/|[^/]*\.md$|scripts/(lib/)?(bench|test)[-.]'
+# Those of them that a step reads. The packages contain the manual, and tests run its examples.
+shared_by_tests='tests/(support|golden|java|interop/setup)'
+declare -A reads=(
+  [checks]='tests/|packaging/|\.ci/|scripts/'
+  [packages]='.'
+  [tests]='.'
+  [stories]="$shared_by_tests|tests/compare/|scripts/(test\.sh|lib/test-)"
+  [java-releases]="$shared_by_tests|tests/ensemble/|scripts/test-java-|docs/(reference/java-releases|start/migrate)\.md"
+  [images]='packaging/|tests/containers/|scripts/test-kubernetes'
+  [hosts]="$shared_by_tests|tests/(hosts|ensemble|kerberos|interop)/|packaging/|scripts/test-hosts|docs/reference/differences"
+  [faults]='packaging/commit'
+  [java-failover]='packaging/commit'
+  [seeds]='tests/(sim|search)/'
+  [mutants]='tests/(sim|compare/mutants)/'
+  [long-tls]="$shared_by_tests|tests/standalone/"
+  [install]='packaging/commit'
+  [applications]='packaging/commit|tests/applications/|scripts/test-applications'
+  [kubernetes]='packaging/|tests/containers/|scripts/test-kubernetes'
+  [arm64]='packaging/|tests/(containers/arm64|golden/)|scripts/test-arm64'
+)
 # The exit code of a step that could not run, as in Automake.
 could_not_run=77
 # From tests/support/skip.rs.
@@ -228,14 +250,12 @@ make_clone() {
   mv "$clone.new" "$clone"
 }
 
-# What decides a step's result. The packages name their commit, and tests run the manual's examples.
+# What decides a step's result. The packages also name their commit.
 inputs() { # STEP
-  case $1 in
-    packages) echo "$commit" ;;
-    tests) git -C "$top" rev-parse "$commit^{tree}" ;;
-    *) git -C "$top" ls-tree "$commit" | grep -vE $'\t(docs|.*\\.md)$' ;;
-  esac
-  [ "$1" != java-releases ] || git -C "$top" ls-tree "$commit" docs/reference/java-releases.md docs/start/migrate.md
+  [ "$1" != packages ] || echo "$commit"
+  git -C "$top" -c core.quotePath=false ls-tree -r "$commit" |
+    special="^($special_files)" is_read="^(${reads[$1]})" \
+      awk -F '\t' '$2 !~ ENVIRON["special"] || $2 ~ ENVIRON["is_read"]'
 }
 
 # A step's result is a file with its verdict in the first line, and the reasons after it. This link

@@ -111,6 +111,17 @@ fn a_second_run_repeats_only_what_has_not_passed_with_these_inputs() {
     project.check("--all", 0, &["PASSED arm64", "with the same inputs"]);
     assert_eq!(project.calls(), "package.sh test.sh");
 
+    for (file, steps) in [
+        ("tests/sim/judge.rs", "simulate.sh cargo simulate-mutants.sh compare-mutants.sh"),
+        ("tests/applications/Kafka.java", "test-applications.sh"),
+        ("scripts/test-arm64.sh", "test-arm64.sh"),
+    ] {
+        project.shell(&format!("mkdir -p $(dirname {file}); echo >>{file}; git add {file}"), 0);
+        project.shell("git commit -m test", 0);
+        project.check("--all", 0, &[]);
+        assert_eq!(project.calls(), format!("check.sh package.sh test.sh {steps}"));
+    }
+
     project.shell("touch build.rs; git add build.rs; git commit -m code", 0);
     project.check("", 0, &[]);
     assert_eq!(project.calls(), usual);
