@@ -13,7 +13,7 @@
 # --list               print the steps with their results so far, and run none
 # --commit COMMIT      HEAD by default; uncommitted changes are never checked
 # --dir DIR            for the clone, and each commit's logs and packages; target/check-release by default
-# --keep-dependencies  keep the tools and compiled dependencies of the commit that was checked before
+# --keep-dependencies  keep the clone's tools and compiled crates from the commit that was checked before
 # --seeds N            the number of new seeds for the simulator; 5000 by default
 # --first-seed N       the first of them; by default it follows from the version
 #
@@ -233,21 +233,22 @@ clear_environment() {
 
 # The clone has the same path for all commits, because the tools in its target directory cannot move.
 make_clone() {
-  if [ -d "$clone/.git" ] && [ "$(git -C "$clone" rev-parse HEAD)" = "$commit" ]; then
+  if [ -e "$clone/.git/index" ] && [ "$(git -C "$clone" rev-parse HEAD)" = "$commit" ]; then
     [ -z "$(git -C "$clone" status --porcelain --untracked-files=no)" ] ||
       die "$clone has changes: undo them, or remove it"
     return 0
   fi
-  rm -rf "$clone.new"
-  { git clone --quiet --no-checkout "$top" "$clone.new" &&
-    git -C "$clone.new" checkout --quiet -B check-release "$commit"; } || die "cannot clone $top"
-  if [ -n "$keep" ] && [ -d "$clone/target" ]; then
-    rm -f "$clone"/target/{debug,release,dist}/zabkeeper
-    mv "$clone/target" "$clone.new"
+  if [ -n "$keep" ] && [ -d "$clone/.git" ]; then
     touch "$results/kept-dependencies"
+    git -C "$clone" fetch --quiet origin "$commit" || die "cannot fetch from $top"
+  else
+    rm -rf "$clone"
+    git clone --quiet --no-checkout "$top" "$clone" || die "cannot clone $top"
   fi
-  rm -rf "$clone"
-  mv "$clone.new" "$clone"
+  # Unchanged files keep their times, so cargo does not compile them again.
+  git -C "$clone" checkout --quiet --force -B check-release "$commit"
+  git -C "$clone" clean --quiet -dffx --exclude=/target
+  rm -f "$clone"/target/{debug,release,dist}/zabkeeper
 }
 
 # What decides a step's result. The packages also name their commit.

@@ -162,8 +162,10 @@ fn nothing_prebuilt_or_uncommitted_is_checked() {
          done",
         0,
     );
-    project.hook("check.sh", "test -d target");
-    project.check("--commit HEAD~2 --keep-dependencies checks", 0, &["were kept"]);
+    project.shell("touch -d 2001-01-01 target/check-release/clone/{Cargo.toml,left-over}", 0);
+    project.hook("check.sh", "[[ -d target && ! -e left-over && Cargo.toml -ot ~/stand-in ]]");
+    project.shell("git commit --quiet --allow-empty -m fourth", 0);
+    project.check("--keep-dependencies checks", 0, &["were kept"]);
 
     project.hook("zabkeeper", "suffix=-dirty");
     let parts = ["FAILED packages", "no clean build", "COULD NOT RUN images", "FAILED install"];
