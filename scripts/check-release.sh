@@ -3,7 +3,7 @@
 # what has failed, and what could not run. It takes hours, and needs root on Debian 12 to run all steps.
 #
 #   scripts/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--seeds N] [--list]
-#                            [--first-seed N] [--all | STEP...]
+#                            [--first-seed N] [--clone NAME] [--all | STEP...]
 #
 # Without a STEP it resumes: it runs the usual steps that have not passed. The result of another commit
 # counts if the files that the step reads are the same.
@@ -13,6 +13,7 @@
 # --list               print the steps with their results so far, and run none
 # --commit COMMIT      HEAD by default; uncommitted changes are never checked
 # --dir DIR            for the clone, and each commit's logs and packages; target/check-release by default
+# --clone NAME         use another clone in DIR, so that steps can run side by side; they share their results
 # --keep-dependencies  keep the clone's tools and compiled crates from the commit that was checked before
 # --seeds N            the number of new seeds for the simulator; 5000 by default
 # --first-seed N       the first of them; by default it follows from the version
@@ -281,6 +282,8 @@ record() { # EXIT_CODE
 
 run_and_record() { # STEP
   local log="$results/$1.log" result="$results/$1.result" start=$SECONDS status
+  exec 7>"$results/$1.lock"
+  flock --nonblock 7 || die "the step $1 runs in another clone: name other steps"
   echo "== $1: see $log"
   rm -f "$result"
   ln -sfn "../${results##*/}/$1.result" "$(result_link "$1")"
@@ -290,11 +293,12 @@ run_and_record() { # STEP
     set -e
     cd "$clone"
     run_step "$1" 8>&-
-  ) 9>&- 8> >(report_progress "in the step $1") </dev/null >"$log" 2>&1
+  ) 7>&- 9>&- 8> >(exec 7>&- && report_progress "in the step $1") </dev/null >"$log" 2>&1
   status=$?
   set -e
   record "$status" >"$result.new"
   mv "$result.new" "$result"
+  exec 7>&-
   echo "$(verdict "$1") after $((SECONDS - start)) s"
 }
 
@@ -311,7 +315,7 @@ summary() {
 }
 
 revision=HEAD dir="${CARGO_TARGET_DIR:-$top/target}/check-release" keep='' list='' all='' named=()
-seed_count=5000 first_seed=''
+seed_count=5000 first_seed='' clone_name=clone
 while [ "$#" -gt 0 ]; do
   case $1 in
     --commit | --dir)
@@ -322,6 +326,11 @@ while [ "$#" -gt 0 ]; do
     --seeds | --first-seed)
       [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || die "$1 needs a positive number"
       if [ "$1" = --seeds ]; then seed_count=$2; else first_seed=$2; fi
+      shift
+      ;;
+    --clone)
+      [[ ${2:-} =~ ^[[:alnum:]][[:alnum:]-]*$ ]] || die "$1 needs a name of letters, digits and dashes"
+      clone_name="clone-$2"
       shift
       ;;
     --keep-dependencies) keep=1 ;;
@@ -348,7 +357,7 @@ unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE
 commit="$(git -C "$top" rev-parse --quiet --verify --end-of-options "$revision^{commit}")" ||
   die "$top has no commit $revision"
 dir="$(realpath -m "$dir")"
-clone="$dir/clone" results="$dir/${commit:0:12}"
+clone="$dir/$clone_name" results="$dir/${commit:0:12}"
 binary="$results/unpacked/bin/zabkeeper"
 if [ -n "$list" ]; then
   summary
@@ -356,10 +365,11 @@ if [ -n "$list" ]; then
 fi
 
 mkdir -p "$dir" || die "cannot make $dir"
-[[ -e $dir/check-release.lock || -z $(ls -A "$dir") ]] || die "$dir has other files"
-exec 9>"$dir/check-release.lock"
-flock --nonblock 9 || die "another check runs in $dir"
-mkdir -p "$results" "$dir/results"
+[[ -d $dir/results || -z $(ls -A "$dir") ]] || die "$dir has other files"
+mkdir -p "$dir/results"
+exec 9>"$clone.lock"
+flock --nonblock 9 || die "another check runs in $clone: wait for it, or give --clone NAME"
+mkdir -p "$results"
 clear_environment
 make_clone
 [ -n "$first_seed" ] || first_seed="$(grep -m 1 '^version = ' "$clone/Cargo.toml" | cksum | cut -d ' ' -f 1)0000"

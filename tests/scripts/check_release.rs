@@ -128,6 +128,21 @@ fn a_second_run_repeats_only_what_has_not_passed_with_these_inputs() {
 }
 
 #[test]
+fn other_steps_run_side_by_side_in_another_clone() {
+    if crate::skip::lacks(&["git", "jq"]) {
+        return;
+    }
+    let project = Project::new();
+    let others = r#"rm ~/check.sh.hook; cd ~/"my source"
+        scripts/check-release.sh seeds 2>&1 | grep 'another check runs'
+        scripts/check-release.sh --clone b checks 2>&1 | grep 'runs in another clone'
+        scripts/check-release.sh --clone b seeds"#;
+    project.hook("check.sh", others);
+    project.check("checks", 0, &["PASSED checks", "PASSED seeds"]);
+    project.check("--clone ../b checks", 2, &["--clone needs a name"]);
+}
+
+#[test]
 fn each_version_has_its_own_seeds() {
     if crate::skip::lacks(&["git", "jq"]) {
         return;
