@@ -27,7 +27,8 @@ failed=0
 for patch in "$@"; do
     name=$(basename "$patch" .patch)
     rm -rf "$copy/tree" && mkdir "$copy/tree"
-    (cd "$root" && tar cf - .cargo Cargo.toml Cargo.lock build.rs src docs fuzz tests/compare) | tar xf - -C "$copy/tree"
+    # With the files' old times, cargo would keep a crate that the patch before has broken.
+    (cd "$root" && tar cf - .cargo Cargo.toml Cargo.lock build.rs src docs fuzz tests/compare) | tar xmf - -C "$copy/tree"
     patch --quiet --strip=1 --directory="$copy/tree" < "$patch"
     (cd "$copy/tree" && CARGO_TARGET_DIR=$root/target/mutants with_progress building cargo build --quiet --bin zabkeeper)
     code=0
