@@ -54,7 +54,7 @@ declare -A purposes=(
 )
 stories=(file_table::the_ story::the_records_ story::the_shipped_ story::the_last_release_)
 # Every step reads all files but these.
-special_files='docs/|tests/|packaging/|\.ci/|\.github/|[^/]*\.md$|scripts/(lib/)?(bench|test)[-.]'
+special_files='docs/|tests/|packaging/|\.ci/|\.github/|[^/]*\.md$|scripts/(lib/)?((bench|test)[-.]|README)'
 # Those of them that a step reads. The packages contain the manual, and tests run its examples.
 shared_by_tests='tests/(support|golden|java|interop/setup)'
 declare -A reads=(
@@ -73,7 +73,7 @@ declare -A reads=(
   [install]='packaging/commit'
   [applications]='packaging/commit|tests/applications/|scripts/test-applications'
   [kubernetes]='packaging/|tests/containers/|scripts/test-kubernetes'
-  [arm64]='packaging/|tests/(containers/arm64|golden/)|scripts/test-arm64'
+  [arm64]='packaging/|tests/(containers/(arm64|sandbox)|golden/)|scripts/test-arm64'
 )
 # The exit code of a step that could not run, as in Automake.
 could_not_run=77
