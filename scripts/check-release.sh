@@ -172,8 +172,9 @@ need_packages() { has_passed packages || cannot_run "the step packages has not p
 use_debian_binary() {
   need_packages
   type -P dpkg-deb >/dev/null || cannot_run "no dpkg-deb"
-  dpkg-deb --extract "$results"/package/zookeeper_*.deb "$results/unpacked/debian"
-  binary="$results/unpacked/debian/usr/bin/zabkeeper"
+  mkdir -p "$results/unpacked/debian"
+  dpkg-deb --extract "$results"/package/zookeeper_*.deb "$results/unpacked/debian/$step"
+  binary="$results/unpacked/debian/$step/usr/bin/zabkeeper"
   check_version "$binary"
 }
 
@@ -280,10 +281,23 @@ record() { # EXIT_CODE
   grep -a "^$platform_skip" "$log" || true
 }
 
+# Waits while another clone runs this step, or makes the packages that it tests.
+lock_step() { # STEP
+  exec 7>"$(result_link "$1").lock" 6>"$(result_link packages).lock"
+  wait_for_lock "$1" 7
+  case $1 in
+    images | hosts | faults | java-failover | applications | kubernetes | arm64) wait_for_lock packages --shared 6 ;;
+  esac
+}
+
+wait_for_lock() { # STEP FLOCK_ARGUMENT...
+  ! flock --nonblock "${@:2}" || return 0
+  echo "== waiting for another clone, which holds the step $1"
+  flock "${@:2}"
+}
+
 run_and_record() { # STEP
   local log="$results/$1.log" result="$results/$1.result" start=$SECONDS status
-  exec 7>"$results/$1.lock"
-  flock --nonblock 7 || die "the step $1 runs in another clone: name other steps"
   echo "== $1: see $log"
   rm -f "$result"
   ln -sfn "../${results##*/}/$1.result" "$(result_link "$1")"
@@ -293,19 +307,18 @@ run_and_record() { # STEP
     set -e
     cd "$clone"
     run_step "$1" 8>&-
-  ) 7>&- 9>&- 8> >(exec 7>&- && report_progress "in the step $1") </dev/null >"$log" 2>&1
+  ) 6>&- 7>&- 9>&- 8> >(exec 6>&- 7>&- && report_progress "in the step $1") </dev/null >"$log" 2>&1
   status=$?
   set -e
   record "$status" >"$result.new"
   mv "$result.new" "$result"
-  exec 7>&-
   echo "$(verdict "$1") after $((SECONDS - start)) s"
 }
 
 summary() {
   local step result
   printf '\nThe commit %s, with its logs in %s\n' "${commit:0:12}" "$results"
-  [ ! -e "$results/kept-dependencies" ] || echo "Tools and dependencies were kept from another commit."
+  [ ! -e "$results/kept-dependencies" ] || echo "Tools and compiled crates were kept from another commit."
   for step in "${steps[@]}"; do
     printf '%-15s %-14s %s\n' "$(verdict "$step")" "$step" "${purposes[$step]}"
     result="$(readlink -e "$(result_link "$step")")" || continue
@@ -365,11 +378,11 @@ if [ -n "$list" ]; then
 fi
 
 mkdir -p "$dir" || die "cannot make $dir"
-[[ -d $dir/results || -z $(ls -A "$dir") ]] || die "$dir has other files"
-mkdir -p "$dir/results"
+[[ -e $dir/check-release.lock || -z $(ls -A "$dir") ]] || die "$dir has other files"
+touch "$dir/check-release.lock"
 exec 9>"$clone.lock"
 flock --nonblock 9 || die "another check runs in $clone: wait for it, or give --clone NAME"
-mkdir -p "$results"
+mkdir -p "$results" "$dir/results"
 clear_environment
 make_clone
 [ -n "$first_seed" ] || first_seed="$(grep -m 1 '^version = ' "$clone/Cargo.toml" | cksum | cut -d ' ' -f 1)0000"
@@ -377,7 +390,9 @@ make_clone
 trap 'summary; exit 130' INT
 status=0
 for step in "${chosen[@]}"; do
+  lock_step "$step"
   if [ "${#named[@]}" -gt 0 ] || ! has_passed "$step"; then run_and_record "$step"; fi
+  exec 6>&- 7>&-
   case "$(verdict "$step")" in
     PASSED) ;;
     FAILED) status=1 ;;

@@ -135,10 +135,12 @@ fn other_steps_run_side_by_side_in_another_clone() {
     let project = Project::new();
     let others = r#"rm ~/check.sh.hook; cd ~/"my source"
         scripts/check-release.sh seeds 2>&1 | grep 'another check runs'
-        scripts/check-release.sh --clone b checks 2>&1 | grep 'runs in another clone'
-        scripts/check-release.sh --clone b seeds"#;
+        scripts/check-release.sh --clone b seeds checks >~/second 2>&1 &
+        for _ in {1..600}; do ! grep waiting ~/second || break; sleep 0.1; done
+        grep 'waiting for another clone, which holds the step checks' ~/second"#;
     project.hook("check.sh", others);
     project.check("checks", 0, &["PASSED checks", "PASSED seeds"]);
+    project.shell("flock target/check-release/clone-b.lock grep 'PASSED  *checks' ~/second", 0);
     project.check("--clone ../b checks", 2, &["--clone needs a name"]);
 }
 
