@@ -75,6 +75,7 @@ declare -A reads=(
   [kubernetes]='packaging/|tests/containers/|scripts/test-kubernetes'
   [arm64]='packaging/|tests/(containers/(arm64|sandbox)|golden/)|scripts/test-arm64'
 )
+usual_seed_count=5000
 # The exit code of a step that could not run, as in Automake.
 could_not_run=77
 # From tests/support/skip.rs.
@@ -109,6 +110,7 @@ run_step() { # STEP
     java-failover) compare_faults java-failover --set failover=java ;;
     seeds)
       { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"
+      ((seed_count >= usual_seed_count)) || echo "left out: all seeds but $seed_count"
       scripts/simulate.sh --seeds "$seed_count" --from "$first_seed"
       cargo test --locked --profile sim --test search -- --ignored
       ;;
@@ -328,7 +330,7 @@ summary() {
 }
 
 revision=HEAD dir="${CARGO_TARGET_DIR:-$top/target}/check-release" keep='' list='' all='' named=()
-seed_count=5000 first_seed='' clone_name=clone
+seed_count=$usual_seed_count first_seed='' clone_name=clone
 while [ "$#" -gt 0 ]; do
   case $1 in
     --commit | --dir)

@@ -215,6 +215,7 @@ fn what_could_not_run_is_neither_a_success_nor_a_failure() {
     }
     project.hook("test.sh", "echo 'skipped: not on this platform: no IPv6'");
     project.check("tests", 0, &["PASSED tests", "no IPv6"]);
+    project.check("seeds --seeds 4999", 3, &["PASSED IN PART seeds", "all seeds but 4999"]);
     project.hook("test-kubernetes.sh", "echo 'test-kubernetes.sh: no podman' >&2; exit 2");
     project.check("packages images", 3, &["COULD NOT RUN images", "no podman"]);
     project.hook("test-kubernetes.sh", "echo 'COPY: no such file' >&2; exit 2");
