@@ -135,12 +135,14 @@ fn other_steps_run_side_by_side_in_another_clone() {
     let project = Project::new();
     let others = r#"rm ~/check.sh.hook; cd ~/"my source"
         scripts/check-release.sh seeds 2>&1 | grep 'another check runs'
-        scripts/check-release.sh --clone b seeds checks >~/second 2>&1 &
+        scripts/check-release.sh --clone b seeds
+        scripts/check-release.sh --clone b >~/second 2>&1 &
         for _ in {1..600}; do ! grep waiting ~/second || break; sleep 0.1; done
         grep 'waiting for another clone, which holds the step checks' ~/second"#;
     project.hook("check.sh", others);
     project.check("checks", 0, &["PASSED checks", "PASSED seeds"]);
     project.shell("flock target/check-release/clone-b.lock grep 'PASSED  *checks' ~/second", 0);
+    assert_eq!(project.calls().matches("check.sh").count(), 1);
     project.check("--clone ../b checks", 2, &["--clone needs a name"]);
 }
 
@@ -179,8 +181,8 @@ fn nothing_prebuilt_or_uncommitted_is_checked() {
          done",
         0,
     );
-    project.shell("touch -d 2001-01-01 target/check-release/clone/{Cargo.toml,left-over}", 0);
-    project.hook("check.sh", "[[ -d target && ! -e left-over && Cargo.toml -ot ~/stand-in ]]");
+    project.shell("touch target/check-release/clone/left-over", 0);
+    project.hook("check.sh", "[[ -d target && ! -e left-over && Cargo.toml -ot ~/check.sh.hook ]]");
     project.shell("git commit --quiet --allow-empty -m fourth", 0);
     project.check("--keep-dependencies checks", 0, &["were kept"]);
 
