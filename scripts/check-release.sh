@@ -32,12 +32,15 @@ top="${script%/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
-usual=(checks packages tests stories java-releases images hosts faults java-failover seeds mutants long-tls install)
+usual=(checks packages tests ensembles comparisons stories java-releases images hosts faults java-failover
+  seeds mutants long-tls install)
 steps=("${usual[@]}" applications kubernetes arm64)
 declare -A purposes=(
   [checks]="formatting, lints, documentation and cargo deny"
   [packages]="the release build, the archive and the Debian packages"
-  [tests]="scripts/test.sh --all, without what the next three steps run"
+  [tests]="scripts/test.sh --all, without what the next five steps run"
+  [ensembles]="all tests of ensembles, also beside Java and the earlier releases"
+  [comparisons]="all tests of zabkeeper compare"
   [stories]="the stories and the table of files, on Java, on the last release and on this commit"
   [java-releases]="migrations from Java 3.4 to 3.10"
   [images]="the images and the service, with the Debian package's binary"
@@ -57,12 +60,16 @@ stories=(file_table::the_ story::the_records_ story::the_shipped_ story::the_las
 special_files='docs/|tests/|packaging/|\.ci/|\.github/|[^/]*\.md$|scripts/(lib/)?((bench|test)[-.]|README)'
 # Those of them that a step reads. The packages contain the manual, and tests run its examples.
 shared_by_tests='tests/(support|golden|java|interop/setup)'
+test_script='scripts/(test\.sh|lib/test-)'
+pages_of_java='docs/(reference/java-releases|start/migrate)\.md'
 declare -A reads=(
   [checks]='tests/|packaging/|\.ci/|scripts/'
   [packages]='.'
   [tests]='.'
-  [stories]="$shared_by_tests|tests/compare/|scripts/(test\.sh|lib/test-)"
-  [java-releases]="$shared_by_tests|tests/ensemble/|scripts/test-java-|docs/(reference/java-releases|start/migrate)\.md"
+  [ensembles]="$shared_by_tests|tests/(ensemble|porcupine)/|packaging/|$test_script|$pages_of_java|docs/RUNBOOK"
+  [comparisons]="$shared_by_tests|tests/compare/|$test_script|docs/reference/(differences|compare)"
+  [stories]="$shared_by_tests|tests/compare/|$test_script"
+  [java-releases]="$shared_by_tests|tests/ensemble/|scripts/test-java-|$pages_of_java"
   [images]='packaging/|tests/containers/|scripts/test-kubernetes'
   [hosts]="$shared_by_tests|tests/(hosts|ensemble|kerberos|interop)/|packaging/|scripts/test-hosts|docs/reference/differences"
   [faults]='packaging/commit'
@@ -88,6 +95,7 @@ die() {
 
 # Runs in the clone, in a subshell with `set -e`. Earlier commits have the sourced files only at these paths.
 run_step() { # STEP
+  local programs
   # shellcheck source=scripts/setup.sh
   . scripts/setup.sh
   # shellcheck source=scripts/setup-releases.sh
@@ -96,9 +104,11 @@ run_step() { # STEP
     checks) scripts/check.sh ;;
     packages) build_packages ;;
     tests)
-      scripts/test.sh --all -- -- --skip=java_releases::java_3_ \
-        --skip=the_images_and_the_service_run_in_containers "${stories[@]/#/--skip=}"
+      mapfile -t programs < <(sed -n -E '/^\[\[test\]\]/{n;/"(ensemble|compare)"/d;s/^name = "(.*)"$/\1/p}' Cargo.toml)
+      scripts/test.sh --all -- --lib "${programs[@]/#/--test=}" -- --skip=the_images_and_the_service_run_in_containers
       ;;
+    ensembles) scripts/test.sh --all -- --test ensemble -- --skip=java_releases::java_3_ ;;
+    comparisons) scripts/test.sh --all -- --test compare -- "${stories[@]/#/--skip=}" ;;
     stories) scripts/test.sh -- --test compare -- --include-ignored --show-output "${stories[@]}" ;;
     java-releases) scripts/test-java-releases.sh ;;
     images)

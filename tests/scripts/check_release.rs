@@ -88,12 +88,12 @@ fn a_second_run_repeats_only_what_has_not_passed_with_these_inputs() {
         return;
     }
     let project = Project::new();
-    let usual = "check.sh package.sh test.sh test.sh test-java-releases.sh test-kubernetes.sh \
-                 test-hosts.sh zabkeeper zabkeeper simulate.sh cargo \
+    let usual = "check.sh package.sh test.sh test.sh test.sh test.sh test-java-releases.sh \
+                 test-kubernetes.sh test-hosts.sh zabkeeper zabkeeper simulate.sh cargo \
                  simulate-mutants.sh compare-mutants.sh cargo cargo cargo";
     project.hook("test-kubernetes.sh", "[[ $ZABKEEPER == */debian/* ]]");
     project.hook("test-hosts.sh", "[[ $ZABKEEPER == */unpacked/bin/* ]]");
-    project.hook("test.sh", "[ $1 != --all ] || { echo 'failed: storage torn'; exit 101; }");
+    project.hook("test.sh", "[ $3 != --lib ] || { echo 'failed: storage torn'; exit 101; }");
     project.check("", 1, &["FAILED tests", "failed: storage torn", "PASSED install"]);
     assert_eq!(project.calls(), usual);
 
