@@ -123,7 +123,7 @@ storm_row() { # ROW KIND ARG...
 }
 
 measure_storms() {
-    local kind=$1 other_cores server_pid start=$SECONDS
+    local kind=$1 other_cores server_pid
     wants "${storm_rows[@]}" || return 0
     other_cores=$(cores | sed 1d | paste -sd ,)
     if [[ -z $other_cores ]]; then
@@ -134,9 +134,6 @@ measure_storms() {
     restart_in_this_session "$other_cores" "$other_cores" "$(cores | sed -n 1p)"
     [[ $(with_role leader) == 3 ]] || die "server 3 does not lead"
     warm_up "$warmup_limit"
-    # A virtual machine pauses while it returns the memory of ended JVMs to its host. A JVM's own
-    # warm-up outlasts that, but zabkeeper's does not.
-    while ((SECONDS < start + warmup_limit / 2)); do sleep 1; done
     storm_row storm-get "$kind" get --window 1
     storm_row storm-get8 "$kind" get --window 8
     storm_row storm-get200 "$kind" get --window 200
