@@ -123,7 +123,7 @@ storm_row() { # ROW KIND ARG...
 }
 
 measure_storms() {
-    local kind=$1 other_cores server_pid
+    local kind=$1 other_cores server_pid core loops=()
     wants "${storm_rows[@]}" || return 0
     other_cores=$(cores | sed 1d | paste -sd ,)
     if [[ -z $other_cores ]]; then
@@ -134,6 +134,11 @@ measure_storms() {
     restart_in_this_session "$other_cores" "$other_cores" "$(cores | sed -n 1p)"
     [[ $(with_role leader) == 3 ]] || die "server 3 does not lead"
     warm_up "$warmup_limit"
+    # A hypervisor can take 100 ms to wake an idle core beside a busy one. These loops run only in idle time.
+    for core in ${other_cores//,/ }; do
+        taskset -c "$core" chrt --idle 0 bash -c 'while :; do :; done' &
+        loops+=($!)
+    done
     storm_row storm-get "$kind" get --window 1
     storm_row storm-get8 "$kind" get --window 8
     storm_row storm-get200 "$kind" get --window 200
@@ -141,5 +146,5 @@ measure_storms() {
     storm_row storm-children "$kind" children --names 2000 --window 1
     storm_row storm-set "$kind" set --window 8
     storm_row storm-watch "$kind" watch
-    end_jobs "${member_pids[@]}"
+    end_jobs "${loops[@]}" "${member_pids[@]}"
 }
