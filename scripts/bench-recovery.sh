@@ -46,7 +46,10 @@ parse_options "$@"
 
 # shellcheck source=scripts/lib/bench-servers.sh
 . "$root/scripts/lib/bench-servers.sh"
+# shellcheck source=scripts/lib/bench-method.sh
+. "$root/scripts/lib/bench-method.sh"
 find_zabkeeper
+[[ $only == ours ]] || choose_java
 make_work
 
 quietly() { "$@" >"$work/step.log" 2>&1 || die "$* has failed: $(tail -n 5 "$work/step.log")"; }
