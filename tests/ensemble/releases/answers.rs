@@ -160,9 +160,17 @@ fn differences(version: &'static str) -> Option<Vec<(String, Difference)>> {
 fn is_compared(scenario: &Scenario, minor: u32) -> bool {
     match scenario.group {
         "malformed" | "poison" => false,
-        "reconfig" | "reaper" | "hostile" => minor >= 5,
+        "reconfig" | "hostile" => minor >= 5,
+        // Without its watch, a scenario would wait for events until its session expires.
+        "reaper" => minor >= if adds_watch(&scenario.script) { 6 } else { 5 },
         _ => true,
     }
+}
+
+fn adds_watch(script: &Script) -> bool {
+    let is_add_watch = |request: &Request| request.op() == OpCode::AddWatch as i32;
+    let mut actions = script.steps.iter().map(|step| &step.action);
+    actions.any(|action| matches!(action, Action::Send(call) if is_add_watch(&call.request)))
 }
 
 /// The first line 3.x with this operation. An earlier one closes the connection, which would hide the
