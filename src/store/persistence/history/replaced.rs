@@ -175,6 +175,8 @@ impl FileTxnSnapLog {
         if self.last_zxid_seen() < snapshot {
             mark_gap(self.disk().as_ref(), self.data_log_dir(), snapshot)?;
         }
+        // Without the marks, the next start would take the logs for lost, and vote with an older epoch.
+        self.disk().sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())?;
         self.log_replaced(snapshot)
     }
 
@@ -539,6 +541,15 @@ mod tests {
             ["gapBefore.14", "log.1", "log.15", "log.6", "snapshot.0", "snapshot.14", "snapshot.3"];
         assert_eq!(names(&disk, "/data/version-2"), all);
         assert_eq!(recover(&disk).unwrap(), (1..=21).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_power_failure_after_a_leaders_snapshot_is_no_loss_of_logs() {
+        let (disk, mut store) = database(&[3]);
+        write_in_place(&mut store, 20).unwrap();
+        let mut store = open(&disk.after_power_loss(Unsynced::Lost));
+        store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
+        assert_eq!(store.loss(), None);
     }
 
     #[test]

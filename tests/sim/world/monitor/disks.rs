@@ -11,6 +11,9 @@ use crate::kernel::disk::{Disk, View};
 use crate::world::java;
 use crate::world::members::Sid;
 use crate::world::settings::Settings;
+use crate::world::tally;
+
+const NO_FALSE_LOSS: &str = "no-false-loss";
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Durable {
@@ -55,6 +58,20 @@ impl Disks {
     pub fn has_activated(&self, sid: Sid, version: Zxid) -> bool {
         let activated = self.of(sid).activated_config;
         activated >= version || activated == Zxid(0)
+    }
+
+    /// A start that takes whole files for a loss votes with its snapshot's epoch. That is harmless only
+    /// if it has promised no later one, as after a crash right behind a leader's snapshot.
+    pub fn on_log(&self, sid: Sid, line: &str) -> Verdict {
+        let has_lost_files = self.lost.iter().any(|(lost, _)| *lost == sid);
+        if line.starts_with("Snapshot loaded") {
+            tally::checked(NO_FALSE_LOSS);
+        } else if line.contains("This server counts as empty") && !has_lost_files {
+            let Durable { current_epoch, newest_snapshot, .. } = self.of(sid);
+            let is_harmless = current_epoch <= newest_snapshot.epoch();
+            require!(is_harmless, NO_FALSE_LOSS, "forgets the epoch {current_epoch}: {line}");
+        }
+        Ok(())
     }
 
     /// The server has another disk, for which no rule about changes holds.

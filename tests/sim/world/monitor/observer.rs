@@ -224,6 +224,7 @@ impl Observer for Monitor {
         self.check(kernel, |Monitor { facts, sessions, silences, .. }, kernel| {
             let sid = kernel.current_host() as Sid;
             facts.roles.on_log(kernel, sid, facts.disks.of(sid).current_epoch, line);
+            facts.disks.on_log(sid, line)?;
             silences.on_log(facts, sid, line)?;
             sessions.on_log(facts, silences, sid, line)
         });
