@@ -130,6 +130,7 @@ measure_storms() {
         say "  left out: the storms need two cores"
         return
     fi
+    chrt --idle 0 true || die "the storms need chrt --idle, of util-linux"
     start_cluster "$kind" 3
     restart_in_this_session "$other_cores" "$other_cores" "$(cores | sed -n 1p)"
     [[ $(with_role leader) == 3 ]] || die "server 3 does not lead"
