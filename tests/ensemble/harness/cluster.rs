@@ -450,6 +450,13 @@ impl Cluster {
         self.set_links(LinkState::Cut, groups);
     }
 
+    /// Cuts the links between one server and these others, until [`heal`](Self::heal).
+    pub fn cut_off(&self, id: usize, others: &[usize]) {
+        let is_between = |one: &usize, other| *one == id && others.contains(other);
+        let links = self.links.iter().filter(|(a, b, _)| is_between(a, b) || is_between(b, a));
+        links.flat_map(|(_, _, links)| links).for_each(|link| link.set(LinkState::Cut));
+    }
+
     /// Like [`partition`](Self::partition), but connections stay open: bytes just do not arrive.
     pub fn freeze(&self, groups: &[&[usize]]) {
         if let Some(hosts) = &self.hosts {

@@ -210,23 +210,43 @@ fn a_candidate_that_cannot_lead_wins_again_and_again() {
     cluster.node(3).await_log("New election");
     cluster.spawn(1);
     cluster.spawn(2);
+    await_four_vain_wins(&mut cluster, &[1, 2]);
+    cluster.node_mut(3).kill();
+    cluster.await_leader(&[1, 2]);
+}
+
+/// `partly_reached_candidate`.
+#[test]
+#[ignore = "Java alone: scripts/test.sh --all"]
+fn a_candidate_that_reaches_a_part_of_the_quorum_wins_again_and_again() {
+    let Some(mut cluster) = prepare(&patient(4).conf("initLimit=4").links()) else { return };
+    cluster.cut_off(4, &[1, 2]);
+    cluster.spawn(4);
+    cluster.node(4).await_log("New election");
+    [3, 2, 1].into_iter().for_each(|id| cluster.spawn(id));
+    await_four_vain_wins(&mut cluster, &[1, 2, 3]);
+    cluster.node_mut(4).kill();
+    cluster.await_leader(&[1, 2, 3]);
+}
+
+/// Waits until each of these servers has followed four winners in a row, and none has served.
+fn await_four_vain_wins(cluster: &mut Cluster, ids: &[usize]) {
     let attempts = |cluster: &Cluster| {
-        [1, 2].map(|id| cluster.node(id).log().matches("FOLLOWING - LEADER ELECTION TOOK").count())
+        let count = |id| cluster.node(id).log().matches("FOLLOWING - LEADER ELECTION TOOK").count();
+        Vec::from_iter(ids.iter().copied().map(count))
     };
-    let mut before = [0, 0];
+    let mut before = vec![0; ids.len()];
     let stalled = wait_until(ELECTION_TIMEOUT, || {
-        let now = attempts(&cluster);
-        // On a busy machine 3 may miss the 200 ms of an election. Only wins in a row count.
+        let now = attempts(cluster);
+        // On a busy machine the candidate may miss the 200 ms of an election. Only wins in a row count.
         if let Some(leader) = cluster.leader() {
             cluster.node_mut(leader).kill();
             cluster.spawn(leader);
-            before = now;
+            before.clone_from(&now);
         }
-        now.iter().zip(before).all(|(now, before)| *now >= before + 4).then_some(())
+        now.iter().zip(&before).all(|(now, before)| *now >= before + 4).then_some(())
     });
     assert!(stalled.is_some(), "{}", cluster.report());
-    cluster.node_mut(3).kill();
-    cluster.await_leader(&[1, 2]);
 }
 
 /// `java::delay_since`.

@@ -51,6 +51,27 @@ pub fn sick_candidate_of_java(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Op
     })
 }
 
+/// A voter that reaches a part of `quorum`, and too few servers to lead. That part passes its vote on.
+///
+/// Java elects it again and again. Our members avoid it only for a time, and may do so out of step. So the
+/// check stops that server, and begins again.
+pub fn partly_reached_candidate(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
+    let is_cut = |pair: [Sid; 2]| {
+        ensemble.faults().any(
+            |fault| matches!(*fault, Fault::Cut(from, to) if [[from, to], [to, from]].contains(&pair)),
+        )
+    };
+    let (enabled, voters) = (ensemble.enabled(), ensemble.members.voters());
+    let outside = voters.into_iter().filter(|sid| enabled.contains(sid) && !quorum.contains(sid));
+    outside.filter(|sid| !ensemble.faults().any(|fault| fault.keeps_down(*sid))).find(|sid| {
+        let reached = enabled.iter().copied().filter(|other| !is_cut([*sid, *other])).collect();
+        let has_best_vote = |other: &Sid| monitor::history_of(*sid) >= monitor::history_of(*other);
+        !quorum.is_disjoint(&reached)
+            && !ensemble.is_quorum(&reached)
+            && quorum.iter().all(has_best_vote)
+    })
+}
+
 /// The leader that a server refuses because it has accepted a later epoch, which then never began.
 ///
 /// Beside Java it stays out until the others elect again, so the check restarts that leader. Each

@@ -60,6 +60,12 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
             continue;
         }
         let Some(sid) = sick_candidate_of_java(ensemble, &quorum) else {
+            if let Some(sid) = excuses::partly_reached_candidate(ensemble, &quorum) {
+                count("excused: a server that reaches no quorum wins through a part of one");
+                ensemble.disable(sid);
+                stopped.push(sid);
+                continue;
+            }
             if needs_an_observer(ensemble, &quorum) {
                 count("excused: a pending change needs the observer that it promotes");
                 break;
