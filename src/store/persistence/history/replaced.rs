@@ -292,6 +292,7 @@ impl FileTxnSnapLog {
         set_aside(disk, self.snap_dir(), old)?;
         let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
         mark_no_log(disk, self.data_log_dir())?;
+        disk.sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())?;
         limit_gap(disk, self.data_log_dir(), zxid)?;
         set_aside(disk, self.data_log_dir(), logs.into_iter().rev())?;
         remove_plan(disk, &folder)?;
@@ -545,11 +546,31 @@ mod tests {
 
     #[test]
     fn a_power_failure_after_a_leaders_snapshot_is_no_loss_of_logs() {
-        let (disk, mut store) = database(&[3]);
-        write_in_place(&mut store, 20).unwrap();
-        let mut store = open(&disk.after_power_loss(Unsynced::Lost));
-        store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
-        assert_eq!(store.loss(), None);
+        let open = |disk: SimDisk| {
+            let (logs, data) = (Path::new("/logs"), Path::new("/data"));
+            FileTxnSnapLog::new(Arc::new(disk), logs, data, SnapLogOptions::default()).unwrap()
+        };
+        let assert_no_loss = |disk: &SimDisk, case: &str| {
+            let mut store = open(disk.after_power_loss(Unsynced::Lost));
+            store.restore(&mut FakeTree::default(), &mut Sessions::new(), &mut |_| {}).unwrap();
+            assert_eq!(store.loss(), None, "{case}");
+        };
+        for (place, receive) in [write_in_place, replace].into_iter().enumerate() {
+            let disk = SimDisk::default();
+            let mut store = fill(open(disk.clone()), &[3]);
+            store.close().unwrap();
+            // Then no move of a log syncs the directory.
+            for log in ["log.1", "log.6"] {
+                disk.remove(&store.data_log_dir().join(log)).unwrap();
+            }
+            store.own_files().forget();
+            receive(&mut store, 20).unwrap();
+            assert_no_loss(&disk, &format!("snapshot {place}"));
+            store.append(&entry(21)).unwrap();
+            store.commit().unwrap();
+            store.truncate_history(Zxid(20)).unwrap();
+            assert_no_loss(&disk, &format!("cut {place}"));
+        }
     }
 
     #[test]
