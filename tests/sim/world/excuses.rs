@@ -53,22 +53,29 @@ pub fn sick_candidate_of_java(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Op
 
 /// A voter that reaches a part of `quorum`, and too few servers to lead. That part passes its vote on.
 ///
-/// Java elects it again and again. Our members avoid it only for a time, and may do so out of step. So the
-/// check stops that server, and begins again.
+/// Java elects it again and again. Our members avoid it only for a time, and may do so out of step. That
+/// matters if they have no healthy voter to spare. So the check stops that server, and begins again.
 pub fn partly_reached_candidate(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> Option<Sid> {
     let is_cut = |pair: [Sid; 2]| {
         ensemble.faults().any(
             |fault| matches!(*fault, Fault::Cut(from, to) if [[from, to], [to, from]].contains(&pair)),
         )
     };
-    let (enabled, voters) = (ensemble.enabled(), ensemble.members.voters());
-    let outside = voters.into_iter().filter(|sid| enabled.contains(sid) && !quorum.contains(sid));
-    outside.filter(|sid| !ensemble.faults().any(|fault| fault.keeps_down(*sid))).find(|sid| {
-        let reached = enabled.iter().copied().filter(|other| !is_cut([*sid, *other])).collect();
-        let has_best_vote = |other: &Sid| monitor::history_of(*sid) >= monitor::history_of(*other);
+    let is_up = |sid: &Sid| !ensemble.faults().any(|fault| fault.keeps_down(*sid));
+    let is_healthy =
+        |sid: &Sid| !ensemble.faults().any(|fault| fault.is_within(&(quorum | &[*sid].into())));
+    let vote = |sid: &Sid| (monitor::history_of(*sid), *sid);
+    let running = BTreeSet::from_iter(ensemble.enabled().into_iter().filter(is_up));
+    let voters = BTreeSet::from_iter(ensemble.members.voters());
+    let outside = &(&voters & &running) - quorum;
+    if outside.iter().any(is_healthy) {
+        return None;
+    }
+    outside.into_iter().find(|sid| {
+        let reached = running.iter().copied().filter(|other| !is_cut([*sid, *other])).collect();
         !quorum.is_disjoint(&reached)
             && !ensemble.is_quorum(&reached)
-            && quorum.iter().all(has_best_vote)
+            && quorum.iter().all(|other| vote(sid) > vote(other))
     })
 }
 

@@ -1,6 +1,6 @@
 //! What each server has durably, and the rules for its changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use zabkeeper::proto::{Epoch, Zxid};
 
@@ -37,12 +37,14 @@ pub struct Disks {
     servers: BTreeMap<Sid, (Durable, Logs)>,
     /// The ends of the disks that were lost. Their acknowledgements were true.
     lost: Vec<(Sid, Zxid)>,
+    /// The servers that have lost files, and have had no leader since.
+    unrepaired: BTreeSet<Sid>,
 }
 
 impl Disks {
     pub fn new(settings: &Settings) -> Disks {
         let log_dir = format!("{}/version-2", settings.data_log_dir);
-        Disks { log_dir, servers: BTreeMap::new(), lost: Vec::new() }
+        Disks { log_dir, servers: BTreeMap::new(), lost: Vec::new(), unrepaired: BTreeSet::new() }
     }
 
     pub fn of(&self, sid: Sid) -> Durable {
@@ -62,11 +64,14 @@ impl Disks {
 
     /// A start that takes whole files for a loss votes with its snapshot's epoch. That is harmless only
     /// if it has promised no later one, as after a crash right behind a leader's snapshot.
-    pub fn on_log(&self, sid: Sid, line: &str) -> Verdict {
-        let has_lost_files = self.lost.iter().any(|(lost, _)| *lost == sid);
-        if line.starts_with("Snapshot loaded") {
+    pub fn on_log(&mut self, sid: Sid, line: &str) -> Verdict {
+        if self.unrepaired.contains(&sid) {
+            if line.starts_with("Peer state changed") && line.ends_with("broadcast") {
+                self.unrepaired.remove(&sid);
+            }
+        } else if line.starts_with("Snapshot loaded") {
             tally::checked(NO_FALSE_LOSS);
-        } else if line.contains("This server counts as empty") && !has_lost_files {
+        } else if line.contains("This server counts as empty") {
             let Durable { current_epoch, newest_snapshot, .. } = self.of(sid);
             let is_harmless = current_epoch <= newest_snapshot.epoch();
             require!(is_harmless, NO_FALSE_LOSS, "forgets the epoch {current_epoch}: {line}");
@@ -77,6 +82,7 @@ impl Disks {
     /// The server has another disk, for which no rule about changes holds.
     pub fn replace(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         history.forget_leader(sid);
+        self.unrepaired.insert(sid);
         self.lost.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
         let has_lost_logs =
             stored::lacks_logs(disk, &self.log_dir) && stored::number(disk, "acceptedEpoch")? > 0;
