@@ -56,7 +56,8 @@ impl Player {
             mode: if is_java { Mode::Java } else { Mode::QuickFailover },
             ensemble: claim_ensemble(true).unwrap(),
             network: Some(1),
-            timeout: Duration::from_secs(60),
+            // One step has 700 writes in a row, which take over a minute on a crowded machine.
+            timeout: Duration::from_secs(300),
             keep: Some(members_in(dir.path())),
         };
         let run = play(&parse("table", text).unwrap(), &side, &|_, _| {}).unwrap();
