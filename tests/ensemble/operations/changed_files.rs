@@ -368,6 +368,24 @@ fn the_log_status_and_the_page_tell_of_a_change_while_it_lasts() {
     }
 }
 
+#[test]
+fn no_voter_may_be_stopped_while_the_others_lack_their_files() {
+    let cluster = start_with_znodes(&ClusterSetup::new(&[Z; 3]));
+    let all = Vec::from_iter(cluster.ids().map(|id| cluster.node(id).addr().to_string())).join(",");
+    let ask = |id: usize| zabkeeper(&format!("status {all} --can-stop {id}"));
+    let await_codes = |expected: [i32; 3]| {
+        let codes = || [1, 2, 3].map(|id| ask(id).code);
+        cluster.await_that("the verdicts", || (codes() == expected.map(Some)).then_some(()));
+    };
+    on(&cluster, 1, "mv data/version-2 away");
+    await_codes([0, 1, 1]);
+    assert!(ask(3).out.contains("First save the data of server 1."));
+    on(&cluster, 2, "mv data/version-2 away");
+    await_codes([1, 1, 1]);
+    [1, 2].into_iter().for_each(|id| drop(on(&cluster, id, "mv away data/version-2")));
+    await_codes([0, 0, 0]);
+}
+
 fn both_servers() -> impl Iterator<Item = Target> {
     [Z, J].into_iter().filter(|target| ClusterSetup::new(&[*target]).is_possible())
 }

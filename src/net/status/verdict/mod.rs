@@ -56,7 +56,7 @@ pub enum Health {
 /// Whether a member may be stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
-    /// A quorum serves without it.
+    /// A quorum with sound disks and files serves without it.
     Yes,
     /// None would, or it is no member.
     No,
@@ -122,7 +122,7 @@ impl Ensemble {
     #[must_use]
     pub fn survives(&self) -> Option<usize> {
         let (voting, leader) = (self.voting(), self.leader().and_then(|leader| leader.id));
-        let healthy = &voting - &self.stuck();
+        let healthy = &voting - &self.unreliable();
         let can_elect = self.can_elect(&(&healthy - &Ids::from_iter(leader)));
         self.spare(&voting).map(|_| self.spare(&healthy).filter(|_| can_elect).unwrap_or(0))
     }
@@ -228,14 +228,23 @@ impl Ensemble {
                     format!("Each write would wait for the disk of {}.", named(&stuck)),
                 );
             }
-            if leads && !self.can_elect(&staying) {
+            let changed = self.with_changed_files();
+            if self.spare(&(&staying - &changed)).is_none() && self.voting().contains(&id) {
+                let why = format!(
+                    "Without it, no quorum has sound files. First save the data of {}.",
+                    named(&without(changed))
+                );
+                return (Answer::No, why);
+            }
+            if leads && !self.can_elect(&(&staying - &changed)) {
                 let why = self.closed_ports().join(" ");
                 return (Answer::No, format!("The others could not elect a leader. {why}"));
             }
         }
         let doubts = self.doubts();
         let staying = without(self.voting());
-        match self.spare(&staying).map(|_| self.spare(&(&staying - &stuck)).unwrap_or(0)) {
+        let healthy = &staying - &self.unreliable();
+        match self.spare(&staying).map(|_| self.spare(&healthy).unwrap_or(0)) {
             Some(count) if doubts.is_empty() => {
                 let then = survival(count, "would then stop", "would then survive");
                 let leader = if leads { " It leads, so the leader changes." } else { "" };

@@ -1,5 +1,5 @@
-//! Voters that serve, and still would not help if another one stopped: their log is stuck, or they
-//! cannot reach each other.
+//! Voters that serve, and still would not help if another one stopped: their log is stuck, their
+//! files were changed, or they cannot reach each other.
 
 use super::reach::Ports;
 use super::{Ensemble, Ids, Role, named};
@@ -18,6 +18,15 @@ impl Ensemble {
     /// The voters whose acknowledgements cannot be relied on.
     pub(super) fn stuck(&self) -> Ids {
         &self.voting() & &self.members_that(|one| one.is_some_and(|it| it.timings.is_stuck()))
+    }
+
+    /// The voters that have their data only in memory. An election may end them.
+    pub(super) fn with_changed_files(&self) -> Ids {
+        &self.voting() & &self.members_that(|one| one.is_some_and(|it| it.changed_files.is_some()))
+    }
+
+    pub(super) fn unreliable(&self) -> Ids {
+        &self.stuck() | &self.with_changed_files()
     }
 
     pub(super) fn closed_ports(&self) -> Vec<String> {

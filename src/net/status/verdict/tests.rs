@@ -105,6 +105,29 @@ fn a_voter_that_is_stuck_or_out_of_reach_does_not_count() {
 }
 
 #[test]
+fn a_voter_with_changed_files_does_not_count() {
+    let (three, five) = (config(&[1, 2, 3], ""), config(&[1, 2, 3, 4, 5], ""));
+    let observed = config(&[1, 2, 3], "server.4=h4:1:2:observer");
+    for (config, servers, changed, survives, expected) in [
+        (&three, "LFF", &[0][..], 0, "ynn"),
+        (&three, "LFF", &[1], 0, "nyn"),
+        (&three, "LFF", &[0, 1, 2], 0, "nnn"),
+        (&three, "LF-", &[0, 1], 0, "nny"),
+        (&five, "LFFFF", &[1], 1, "yyyyy"),
+        (&five, "LFFFF", &[1, 2], 0, "nyynn"),
+        (&observed, "LFFO", &[3], 1, "yyyy"),
+        (&observed, "LFFO", &[0, 1, 2], 0, "nnny"),
+    ] {
+        let mut ensemble = ensemble(&[config], servers);
+        for at in changed {
+            ensemble.servers[*at].changed_files = Some("version-2 is gone".to_owned());
+        }
+        let found = (ensemble.survives(), answers(&ensemble));
+        assert_eq!(found, (Some(survives), expected.to_owned()), "{servers} {changed:?}");
+    }
+}
+
+#[test]
 fn the_failures_survived_are_those_of_the_worst_choice() {
     let all = [1, 2, 3, 4, 5, 6, 7];
     let ids = |set: u32| -> Ids {
