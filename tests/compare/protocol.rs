@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use zabkeeper::compare::protocol::{Mode, Recording, Verdict, compare, zab};
 use zabkeeper::compare::story::{Programs, Shipped, Side, claim_ensemble, play};
-use zabkeeper::trace::{Port, Value, is_field};
+use zabkeeper::trace::{Message, Port, Value, is_field};
 
 use crate::servers::{java_of_the_port, zabkeeper};
 
@@ -93,6 +93,38 @@ fn a_packet_before_its_quorum_and_a_commit_out_of_order_break_zab() {
         let found = zab::check(&bad).violations;
         assert!(found.first().is_some_and(|it| it.what.contains(expected)), "{moved}: {found:?}");
     }
+}
+
+/// Timing decides whether server 2 follows the outcome of the election before it has asked the leader.
+#[test]
+fn only_a_vote_that_answers_none_may_have_the_old_epoch() {
+    let good = recording("failover");
+    let step = good.steps.iter().rposition(|it| it.started == Some(2)).unwrap();
+    let is_vote =
+        |it: &Message, from, to| it.content.kind == "VOTE" && (it.from, it.to) == (from, to);
+    let with_votes = |is_asked: bool, epoch: i64| {
+        let mut other = good.clone();
+        let messages = &mut other.steps[step].messages;
+        messages.retain(|it| !is_vote(it, 2, 3));
+        let mut question = messages.iter().find(|it| is_vote(it, 3, 2)).unwrap().clone();
+        for vote in messages.iter_mut().filter(|it| is_vote(it, 3, 2)) {
+            *field(vote, "epoch") = Value::Number(epoch);
+        }
+        (question.from, question.to) = (2, 3);
+        *field(&mut question, "state") = Value::Text("LOOKING".into());
+        messages.extend(is_asked.then_some(question));
+        other
+    };
+    let differs = |other: &Recording| {
+        compare(&with_votes(true, 2), other).iter().any(|it| it.verdict() == Verdict::Different)
+    };
+    assert!(!differs(&good));
+    assert!(!differs(&with_votes(false, 1)));
+    assert!(differs(&with_votes(true, 1)));
+}
+
+fn field<'a>(message: &'a mut Message, name: &str) -> &'a mut Value {
+    &mut message.content.fields.iter_mut().find(|field| field.0 == name).unwrap().1
 }
 
 /// Changes one thing at a time in a real recording, so no mask and no rule may hide it.

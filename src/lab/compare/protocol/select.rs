@@ -43,7 +43,10 @@ pub(super) fn select(recording: &Recording, timed: &BTreeSet<usize>) -> Vec<Entr
                 Port::Election if step.messages.iter().take(entry.place).any(is_equal) => {
                     Presence::Ignored
                 }
-                Port::Election => of_election(message, later, step, is_election),
+                Port::Election => {
+                    set_epoch_of_outcome(&mut entry, step);
+                    of_election(message, later, step, is_election)
+                }
                 Port::Quorum => {
                     add_reported_sessions(&mut entry, reported.entry(message.from).or_default());
                     of_quorum(message, later, step)
@@ -82,7 +85,6 @@ fn of_election<'a>(
     step: &RecordedStep,
     is_election: bool,
 ) -> Presence {
-    let is_looking = |vote: &Message| vote.content.has_text("state", "LOOKING");
     let last = later.filter(|other| is_looking(other) == is_looking(message)).last();
     let is_last = last.is_none_or(|last| last.content == message.content);
     let is_between_serving = serves(step, message.from) && serves(step, message.to);
@@ -94,6 +96,29 @@ fn of_election<'a>(
         },
         "VOTE" if is_election || !is_last || step.started != Some(message.to) => Presence::Ignored,
         _ => Presence::Required,
+    }
+}
+
+fn is_looking(vote: &Message) -> bool {
+    vote.content.has_text("state", "LOOKING")
+}
+
+/// zabkeeper sends a new server the outcome of the last election, with the epoch before it. The server
+/// may follow before it has asked for the answer with the new epoch. The outcome then stands for that.
+fn set_epoch_of_outcome(entry: &mut Entry, step: &RecordedStep) {
+    let Message { from, to, .. } = entry.message;
+    let is_question = |it: &Message| (it.from, it.to) == (to, from) && is_looking(it);
+    if step.started != Some(to)
+        || is_looking(&entry.message)
+        || step.messages.iter().any(is_question)
+    {
+        return;
+    }
+    let info = step.messages.iter().rfind(|it| it.to == to && it.content.kind == "LEADERINFO");
+    if let Some(zxid) = info.and_then(|it| it.content.zxid())
+        && let Some(field) = entry.content.fields.iter_mut().find(|field| field.0 == "epoch")
+    {
+        field.1 = Value::Number(zxid.epoch().0);
     }
 }
 
