@@ -83,6 +83,13 @@ impl Roles {
         self.latest.get(&sid).copied()
     }
 
+    /// Whether a server has led or synchronised in this epoch or a later one. A cut may still keep
+    /// UPTODATE from it, but it has left its earlier role.
+    pub fn has_joined(&self, sid: Sid, epoch: Epoch) -> bool {
+        self.latest(sid).is_some_and(|role| role.epoch >= epoch)
+            || self.offers.get(&sid).is_some_and(|offer| offer.0 >= epoch)
+    }
+
     pub fn present(&self, sid: Sid) -> Option<Role> {
         self.latest(sid).filter(|role| role.ended_at.is_none())
     }

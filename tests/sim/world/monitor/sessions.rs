@@ -283,7 +283,7 @@ impl Session {
         if let Some(failover) = silences.by_epoch.get(&Epoch(role.epoch.0 - 1))
             && failover.followers.contains(&sid)
             && failover.leader == last.server
-            && facts.roles.latest(last.server).is_some_and(|it| it.epoch < role.epoch)
+            && !facts.roles.has_joined(last.server, role.epoch)
             && !role.is_first
         {
             let left_at =
