@@ -24,11 +24,12 @@ pub fn counts() -> Vec<(String, u64)> {
 }
 
 /// The rules that apply only after certain lines in the servers' logs. Another wording would switch them off.
-pub const PROMISES: [&str; 10] = [
+pub const PROMISES: [&str; 11] = [
     "ephemeral-goes",
     "kept-connection-writes",
     "lock-margin",
     "no-early-expiry",
+    "no-false-loss",
     "no-late-write",
     "no-needless-election",
     "replaced-leader-is-silent",
