@@ -121,6 +121,7 @@ fn only_a_vote_that_answers_none_may_have_the_old_epoch() {
     assert!(!differs(&good));
     assert!(!differs(&with_votes(false, 1)));
     assert!(differs(&with_votes(true, 1)));
+    assert!(differs(&with_votes(false, 3)));
 }
 
 fn field<'a>(message: &'a mut Message, name: &str) -> &'a mut Value {

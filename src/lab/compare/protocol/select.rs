@@ -117,6 +117,7 @@ fn set_epoch_of_outcome(entry: &mut Entry, step: &RecordedStep) {
     let info = step.messages.iter().rfind(|it| it.to == to && it.content.kind == "LEADERINFO");
     if let Some(zxid) = info.and_then(|it| it.content.zxid())
         && let Some(field) = entry.content.fields.iter_mut().find(|field| field.0 == "epoch")
+        && matches!(field.1, Value::Number(epoch) if epoch < zxid.epoch().0)
     {
         field.1 = Value::Number(zxid.epoch().0);
     }
