@@ -379,7 +379,7 @@ fn no_voter_may_be_stopped_while_the_others_lack_their_files() {
     };
     on(&cluster, 1, "mv data/version-2 away");
     await_codes([0, 1, 1]);
-    assert!(ask(3).out.contains("First save the data of server 1."));
+    assert!(ask(3).out.contains("First repair those of server 1."));
     on(&cluster, 2, "mv data/version-2 away");
     await_codes([1, 1, 1]);
     [1, 2].into_iter().for_each(|id| drop(on(&cluster, id, "mv away data/version-2")));

@@ -231,7 +231,7 @@ impl Ensemble {
             let changed = self.with_changed_files();
             if self.spare(&(&staying - &changed)).is_none() && self.voting().contains(&id) {
                 let why = format!(
-                    "Without it, no quorum has sound files. First save the data of {}.",
+                    "Without it, no quorum has sound files. First repair those of {}.",
                     named(&without(changed))
                 );
                 return (Answer::No, why);
