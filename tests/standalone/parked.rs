@@ -39,6 +39,10 @@ pub fn await_parked(server: &TestServer) {
 /// without a connection would have ended by then.
 #[track_caller]
 fn await_steady_threads(server: &TestServer, clients: &mut [ZooKeeper], expected: usize) {
+    // A new connection keeps a borrowed thread for 16 requests, and that one must not count.
+    for client in clients.iter_mut() {
+        (0..=16).for_each(|_| drop(client.get("/", false).unwrap()));
+    }
     let mut since = Instant::now();
     let steady = wait_until(TIMEOUT, || {
         for client in clients.iter_mut() {
@@ -63,13 +67,22 @@ fn start_for_many(more: &[&str]) -> TestServer {
 
 #[test]
 fn each_busy_client_has_its_own_thread_by_default() {
-    let server = start_for_many(&[]);
+    // On a crowded machine, one round over all clients takes longer than the default idle time.
+    let server = start_for_many(&["idleConnectionParkMs=10m"]);
     let mut clients = connect_many(&server, 100);
     await_steady_threads(&server, &mut clients, 100);
     clients.extend(connect_many(&server, 200));
     await_steady_threads(&server, &mut clients, 256);
-    // The threads of clients that become idle go to those that had none.
-    await_steady_threads(&server, &mut clients[200..], 100);
+}
+
+#[test]
+fn the_threads_of_idle_clients_go_to_those_that_had_none() {
+    let server = start_for_many(&["dedicatedConnectionThreads=4"]);
+    let mut clients = connect_many(&server, 4);
+    await_steady_threads(&server, &mut clients, 4);
+    clients.extend(connect_many(&server, 2));
+    await_steady_threads(&server, &mut clients, 4);
+    await_steady_threads(&server, &mut clients[4..], 2);
 }
 
 #[test]
