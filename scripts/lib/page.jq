@@ -70,7 +70,7 @@ def shared_table: [("server", "ensemble") as $section | published($section)[]
     | select(length > 0)
     | ([["measure", "shared threads", "beside the default", "CPU, µs"]] + map([
             "\(headings[.section] | ascii_downcase), \(.title), \(.unit)", cell("shared"; rounded),
-            (.shared / .ours | factor), (.cpu.shared | rounded)]) | table(1)),
+            ((select(.ours > 0) | .shared / .ours | factor) // ""), (.cpu.shared | rounded)]) | table(1)),
     (map((.unsteady, .trouble) |= map(select(. == "shared"))) | footnotes | "", .);
 
 def all_tables: ((.sections | keys_unsorted[]) as $section | "", headings[$section], "", section_table($section)),

@@ -134,6 +134,23 @@ fn the_optimized_build_gets_the_profile_of_its_loads() {
     assert!(run(&dir, line).contains("-zabkeeper-0"));
 }
 
+/// On a crowded machine, a short sample may end before its first answer.
+#[test]
+fn a_figure_of_zero_is_shown_without_a_ratio() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
+    for kind in ["java", "ours", "shared"] {
+        let line = format!(
+            r#"jq -r -L "$0"/lib 'include "page"; include "chart";
+                (.sections[].medians[].{kind} | values) = 0 | all_tables, chart
+            ' "$0"/../docs/reference/benchmarks.json"#
+        );
+        let text = run(&TempDir::new().unwrap(), &line);
+        assert!(text.contains("| 0 (") && text.contains("</svg>"), "{kind}: {text}");
+    }
+}
+
 #[test]
 fn the_page_and_the_chart_show_the_published_run() {
     if crate::skip::lacks(&["jq"]) {
