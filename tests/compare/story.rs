@@ -19,6 +19,8 @@ use crate::servers::{java_of_the_port, last_release};
 
 /// 0.5.0 undoes what an operator does to its files.
 const FAULTS_OF_LAST_RELEASE: [&str; 4] = ["restore", "empty-member", "reset", "moved-data"];
+/// Beside the tables of files, a JVM can take over a minute to start and to join.
+const JAVA_TIMEOUT: &str = "--timeout 300";
 
 /// A directory with the file `my.story`.
 struct Folder(TempDir);
@@ -85,7 +87,7 @@ fn the_records_are_what_java_does() {
     }
     let folder = Folder::with("");
     if std::env::var_os("ZABKEEPER_BLESS").is_none() {
-        folder.run("--all --recorded --right java", 0);
+        folder.run(&format!("--all --recorded --right java {JAVA_TIMEOUT}"), 0);
         return;
     }
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lab/compare/story/shipped");
@@ -99,7 +101,7 @@ fn the_shipped_stories_have_the_messages_of_java_and_need_each_rule() {
     if java_of_the_port().is_none() {
         return;
     }
-    let report = Folder::with("").report("--all", 0);
+    let report = Folder::with("").report(&format!("--all {JAVA_TIMEOUT}"), 0);
     for rule in RULES {
         let mut listed = report["deliberate"].as_array().unwrap().iter();
         assert!(listed.any(|it| it["id"] == rule.id && it["seen"] != 0), "{}", rule.id);
