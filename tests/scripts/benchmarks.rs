@@ -74,7 +74,9 @@ fn the_published_run_fills_its_page_and_is_resumed() {
     let dir = TempDir::with_prefix("zabkeeper-bench-").unwrap();
     run(&dir, line);
     let page = fs::read_to_string(dir.path().join("out/reference/benchmarks.md")).unwrap();
-    assert_eq!(page.matches("| measure | Java | zabkeeper |").count(), 5, "{page}");
+    let tables = |page: &str| page.matches("| measure | Java | zabkeeper |").count();
+    let published = include_str!("../../docs/reference/benchmarks.md");
+    assert_eq!(tables(&page), tables(published), "{page}");
     assert_eq!(page.matches("garbage collections in all; zabkeeper: ").count(), 2, "{page}");
     assert_eq!(run(&dir, line).matches("is measured already").count(), 5);
 }
