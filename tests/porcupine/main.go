@@ -10,6 +10,7 @@ import (
 	"log"
 	"math"
 	"os"
+	"sort"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -29,11 +30,15 @@ type call struct {
 	Version  int
 	Sent     int64
 	Answered int64
+	// For a read: how many reads of the same version were sent before it.
+	rank int
 }
 
 type state struct {
 	value   uint64
 	version int
+	// The reads that have returned this version.
+	reads int
 	// The unknown writes that never took effect are placed after the end.
 	hasEnded bool
 }
@@ -44,6 +49,9 @@ type state struct {
 type shown struct {
 	values   map[int]uint64
 	versions map[uint64]int
+	// The number of reads of each version. All of them precede the next write, and they commute.
+	// Placing them in the order of sending keeps the search from trying all subsets of them.
+	reads map[int]int
 }
 
 func (s shown) allows(next state) bool {
@@ -56,19 +64,21 @@ func (s shown) allows(next state) bool {
 
 func step(now state, c call, answers shown) (bool, state) {
 	matches := c.Expected == -1 || c.Expected == now.version
+	mayWrite := matches && now.reads == answers.reads[now.version]
 	written := state{value: c.Value, version: now.version + 1}
 	switch c.Kind {
 	case "read":
-		return c.Value == now.value && c.Version == now.version, now
+		read := state{value: now.value, version: now.version, reads: now.reads + 1}
+		return c.Value == now.value && c.Version == now.version && c.rank == now.reads, read
 	case "write":
-		return matches && c.Version == written.version, written
+		return mayWrite && c.Version == written.version, written
 	case "refused":
 		return !matches, now
 	case "unknown":
 		if now.hasEnded {
 			return true, now
 		}
-		return matches && answers.allows(written), written
+		return mayWrite && answers.allows(written), written
 	case "end":
 		return true, state{hasEnded: true}
 	}
@@ -76,14 +86,19 @@ func step(now state, c call, answers shown) (bool, state) {
 }
 
 func check(calls []call) porcupine.CheckResult {
-	answers := shown{map[int]uint64{}, map[uint64]int{}}
+	answers := shown{map[int]uint64{}, map[uint64]int{}, map[int]int{}}
 	end := porcupine.Operation{Input: call{Kind: "end"}, Call: math.MaxInt64 - 1, Return: math.MaxInt64}
 	history := []porcupine.Operation{end}
+	sort.SliceStable(calls, func(a, b int) bool { return calls[a].Sent < calls[b].Sent })
 	for _, c := range calls {
 		switch c.Kind {
 		case "unknown":
 			c.Answered = math.MaxInt64
-		case "read", "write":
+		case "read":
+			c.rank = answers.reads[c.Version]
+			answers.reads[c.Version]++
+			fallthrough
+		case "write":
 			answers.values[c.Version] = c.Value
 			answers.versions[c.Value] = c.Version
 		}

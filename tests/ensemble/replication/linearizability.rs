@@ -1,11 +1,11 @@
 //! Porcupine, a checker that is not ours, judges the random clients' history under faults and
 //! reconfigurations. `tests/porcupine` has its model.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use zabkeeper::workload::{Plan, Round};
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
@@ -28,18 +28,42 @@ fn histories_are_linearizable_with_the_failover_of_java() {
     check(ClusterSetup::new(&[Zabkeeper; 5]).conf("failover=java"));
 }
 
-fn check(setup: ClusterSetup) {
-    let Some(porcupine) = std::env::var_os("ZABKEEPER_PORCUPINE") else {
-        return skip_unless_required("PORCUPINE", "ZABKEEPER_PORCUPINE is not set");
+/// Slow servers leave many reads in flight. A search through their subsets would not end.
+#[test]
+#[ignore = "needs Go: scripts/test.sh --all"]
+fn porcupine_gives_a_verdict_with_many_reads_in_flight() {
+    let Some(porcupine) = porcupine() else { return };
+    let call = |kind: &str, version: u64, sent: u64, answered: u64| {
+        json!({
+            "kind": kind, "register": "r0", "expected": -1, "value": version, "version": version,
+            "sent": sent, "answered": answered,
+        })
     };
+    let mut calls = vec![call("write", 1, 0, 100), call("write", 2, 1, 200)];
+    calls.extend((2..82).map(|sent| call("read", 1 + sent % 2, sent, 200)));
+    expect_verdict(&porcupine, &calls, 0);
+    calls.push(call("read", 1, 201, 202));
+    expect_verdict(&porcupine, &calls, 1);
+}
+
+fn porcupine() -> Option<PathBuf> {
+    let program = std::env::var_os("ZABKEEPER_PORCUPINE");
+    if program.is_none() {
+        skip_unless_required("PORCUPINE", "ZABKEEPER_PORCUPINE is not set");
+    }
+    program.map(PathBuf::from)
+}
+
+fn check(setup: ClusterSetup) {
+    let Some(porcupine) = porcupine() else { return };
     let mut calls = history(setup);
     for kind in ["write", "refused", "read"] {
         let count = calls.iter().filter(|call| call["kind"] == kind).count();
         assert!(count >= 50, "only {count} calls of the kind {kind}");
     }
-    expect_verdict(porcupine.as_ref(), &calls, 0);
+    expect_verdict(&porcupine, &calls, 0);
     make_a_read_stale(&mut calls);
-    expect_verdict(porcupine.as_ref(), &calls, 1);
+    expect_verdict(&porcupine, &calls, 1);
 }
 
 fn history(setup: ClusterSetup) -> Vec<Value> {
