@@ -370,10 +370,12 @@ fn return_with_old_members(cluster: &mut Cluster, load: &Load) {
     });
     // A Java observer serves before it has applied what it missed. If its role ends meanwhile, two
     // threads apply the rest, and it may exit with "Committed proposal cached out of order".
-    let written = cluster.await_that("a voter's zxid", || cluster.node(voters[0]).zxid());
-    cluster.await_that("the missed transactions at the observer", || {
-        (cluster.node(away).zxid()? >= written).then_some(())
-    });
+    if cluster.node(away).target() == J {
+        let written = cluster.await_that("a voter's zxid", || cluster.node(voters[0]).zxid());
+        cluster.await_that("the missed transactions at the observer", || {
+            (cluster.node(away).zxid()? >= written).then_some(())
+        });
+    }
     reconfigure(cluster, &IDS, &lines(cluster, &IDS));
     await_same_members(cluster);
     load.await_progress(cluster, WRITES);
