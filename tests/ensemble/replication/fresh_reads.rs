@@ -1,6 +1,6 @@
 //! A read at a follower, without `sync`, of a node whose write is in flight.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::messages::GetDataRequest;
@@ -56,6 +56,17 @@ fn a_read_waits_for_the_commit_and_sees_it() {
     write.cluster.await_that("the commit", || (follower.zxid() > before).then_some(()));
     drop(tracer);
     assert_eq!(write.reader.receive(xid).unwrap().code(), Some(Code::Ok));
+}
+
+#[test]
+fn a_read_gives_the_commit_two_milliseconds() {
+    let mut write = start();
+    // The share of the time for waits is enough for these reads. A busy machine only adds time.
+    for _ in 0..20 {
+        let begun = Instant::now();
+        assert_eq!(write.reader.exists("/pending", false).unwrap(), None);
+        assert!(begun.elapsed() >= Duration::from_millis(2), "{:?}", begun.elapsed());
+    }
 }
 
 #[test]
