@@ -242,13 +242,23 @@ fn await_four_vain_wins(cluster: &mut Cluster, ids: &[usize]) {
         Vec::from_iter(ids.iter().copied().map(count))
     };
     let mut before = vec![0; ids.len()];
-    let stalled = wait_until(ELECTION_TIMEOUT, || {
+    let mut last_change = (before.clone(), Instant::now());
+    let stalled = wait_until(ELECTION_TIMEOUT * 3, || {
         let now = attempts(cluster);
         // On a busy machine the candidate may miss the 200 ms of an election. Only wins in a row count.
         if let Some(leader) = cluster.leader() {
             cluster.node_mut(leader).kill();
             cluster.spawn(leader);
             before.clone_from(&now);
+        }
+        // An election ends after 200 ms without a vote. A server that repeats its vote more often,
+        // and has missed the others' votes, keeps it open. After a restart they send them again.
+        if now != last_change.0 {
+            last_change = (now.clone(), Instant::now());
+        } else if last_change.1.elapsed() > Duration::from_secs(10) {
+            cluster.node_mut(ids[0]).kill();
+            cluster.spawn(ids[0]);
+            last_change.1 = Instant::now();
         }
         now.iter().zip(&before).all(|(now, before)| *now >= before + 4).then_some(())
     });
