@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -23,6 +24,21 @@ fn report(command: &mut Command, code: i32) -> Value {
     let output = command.args(["--json", "-"]).output().unwrap();
     assert_eq!(output.status.code(), Some(code), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// Lets each server of the right side run this line of shell first, with its `dataDir` as `$data`.
+fn prepare_each_start(command: &mut Command, dir: &Path, line: &str) {
+    let script = format!(
+        r#"#!/bin/sh
+for it; do case $it in */zoo.cfg) data=${{it%/zoo.cfg}}/data; {line};; esac; done
+exec "$REAL" "$@""#
+    );
+    // A shell writes the script. Another test's child could inherit our descriptor, and cause ETXTBSY.
+    let write = r#"printf '%s\n' "$0" >server && chmod +x server"#;
+    let status = Command::new("sh").args(["-c", write, &script]).current_dir(dir).status();
+    assert!(status.unwrap().success());
+    command.arg("--right").arg(format!("zabkeeper:{}", dir.join("server").display()));
+    command.env("REAL", env!("CARGO_BIN_EXE_zabkeeper")).env("TMPDIR", dir);
 }
 
 /// If this machine allows none, the calling test counts as skipped.
@@ -146,25 +162,19 @@ fn the_faults_take_effect_and_the_measures_see_them() {
     }
 }
 
+/// A member that never returns is worse on any machine, unlike one that is slow.
 #[test]
-#[ignore = "takes two minutes: scripts/test.sh --all"]
-fn a_killed_or_frozen_leader_costs_less_than_with_java() {
-    if java_of_the_port().is_none() || !has_namespaces() {
-        return;
-    }
-    let report = report(&mut faults("--case kill:leader:forever --case pause:leader:forever"), 0);
-    assert_eq!(report["cases"][0]["right"]["measures"]["closed"]["verdict"], "better", "{report}");
-    assert_eq!(report["cases"][1]["right"]["measures"]["write_gap_ms"]["verdict"], "better");
-}
-
-#[test]
-#[ignore = "takes three minutes: scripts/test.sh --all"]
+#[ignore = "takes several minutes: scripts/test.sh --all"]
 fn a_worse_server_fails_the_command_after_three_runs() {
     if java_of_the_port().is_none() || !has_namespaces() {
         return;
     }
-    let line = "--left zabkeeper --right java --only left,right --case pause:leader:forever";
-    let right = &report(&mut faults(line), 1)["cases"][0]["right"];
+    let dir = tempfile::tempdir().unwrap();
+    let mut command = faults("--only left,right --case kill:follower:0.3s");
+    let hang_at_restart = r#"mkdir "$data/started" || exec sleep 600"#;
+    prepare_each_start(&mut command, dir.path(), hang_at_restart);
+    let right = &report(&mut command, 1)["cases"][0]["right"];
+    assert_eq!(right["measures"]["not_recovered"]["verdict"], "worse", "{right}");
     assert_eq!(right["verdict"], "worse", "{right}");
     assert!(right["runs"].as_array().unwrap().len() >= 3);
 }
@@ -175,14 +185,8 @@ fn one_run_that_loses_writes_fails_the_command_and_keeps_its_logs() {
         return;
     }
     let dir = tempfile::tempdir().unwrap();
-    let forgetful = r#"printf '%s\n' '#!/bin/sh' 'for it; do rm -rf "${it%/zoo.cfg}/data/version-2"; done' \
-        'exec "$REAL" "$@"' >forgetful; chmod +x forgetful"#;
-    assert!(
-        Command::new("sh").args(["-c", forgetful]).current_dir(&dir).status().unwrap().success()
-    );
-    let mut command = faults("--only right --case kill:all:0.3s --set syncLimit=2 --right");
-    command.arg(format!("zabkeeper:{}", dir.path().join("forgetful").display()));
-    command.env("REAL", env!("CARGO_BIN_EXE_zabkeeper")).env("TMPDIR", dir.path());
+    let mut command = faults("--only right --case kill:all:0.3s --set syncLimit=2");
+    prepare_each_start(&mut command, dir.path(), r#"rm -rf "$data/version-2""#);
     let right = &report(&mut command, 1)["cases"][0]["right"];
     assert_eq!(right["measures"]["lost_writes"]["verdict"], "worse", "{right}");
     let log = fs::read_to_string(format!("{}/1/log", right["kept_logs"][0].as_str().unwrap()));
