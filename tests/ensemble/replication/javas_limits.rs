@@ -204,13 +204,12 @@ fn a_leader_whose_disk_is_stuck_stays() {
 #[test]
 #[ignore = "Java alone: scripts/test.sh --all"]
 fn a_candidate_that_cannot_lead_wins_again_and_again() {
+    let Some(mut cluster) = prepare(&patient(3).conf("initLimit=4")) else { return };
     // The others escape if they agree before the candidate repeats its vote. By default it does so
-    // after ever longer pauses, and the outcome is chance.
-    let setup = patient(3)
-        .conf("initLimit=4")
-        .property("zookeeper.fastleader.minNotificationInterval=40")
-        .property("zookeeper.fastleader.maxNotificationInterval=40");
-    let Some(mut cluster) = prepare(&setup) else { return };
+    // after ever longer pauses, and the outcome is chance. The others keep the default, because such
+    // frequent votes could keep their own election open once the candidate is gone.
+    cluster.node_mut(3).add_property("zookeeper.fastleader.minNotificationInterval=40");
+    cluster.node_mut(3).add_property("zookeeper.fastleader.maxNotificationInterval=40");
     let _taken = TcpListener::bind(learners_port(cluster.node(3))).unwrap();
     cluster.spawn(3);
     cluster.node(3).await_log("New election");
