@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use super::port_blocks::{BLOCK_SIZE, ports_of};
 use super::{BINARY, Cluster, column, expect};
 
 /// The script of that release writes the files, and runs today's server.
@@ -14,9 +15,17 @@ fn take_over(commit: &str) {
         let why = format!("the git history has no commit {commit}");
         return crate::skip::skip_unless_required("HISTORY", &why);
     }
-    let mut start = Command::new(cluster.home.path().join("scripts/zkCluster.sh"));
+    // That script begins at a random port, which another test's cluster may be about to bind.
+    let script = cluster.home.path().join("scripts/zkCluster.sh");
+    let first = cluster.port_blocks.lock_any();
+    let edit = format!("s/^next_port=.*/next_port={first}/");
+    expect(Command::new("sed").args(["-i", &edit]).arg(&script), 0);
+    let mut start = Command::new(script);
     start.args(["start", "--wait", "180", "--dir"]).arg(cluster.dir());
     expect(start.env("ZABKEEPER_BIN", BINARY), 0);
+    let ports = ports_of(&cluster.dir());
+    let is_locked = |port| (first..first + BLOCK_SIZE).contains(port);
+    assert!(ports.len() >= 9 && ports.iter().all(is_locked), "{ports:?}");
 
     let pids = column(&cluster.run("status"), "pid");
     cluster.expect("cli create /old kept", 0);

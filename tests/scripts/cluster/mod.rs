@@ -4,6 +4,7 @@ mod earlier_releases;
 mod lifecycle;
 mod members;
 mod partition;
+mod port_blocks;
 mod refusals;
 mod roll;
 mod secured;
@@ -18,6 +19,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use self::port_blocks::PortBlocks;
 use crate::Outcome;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
@@ -27,11 +29,13 @@ const WAIT: &str = "--wait 180";
 /// A directory for a cluster, which ends with it. Its name has a blank and both kinds of quotes.
 struct Cluster {
     home: TempDir,
+    port_blocks: PortBlocks,
 }
 
 impl Cluster {
     fn new() -> Cluster {
-        Cluster { home: TempDir::with_prefix("zabkeeper's \"cluster\" ").unwrap() }
+        let home = TempDir::with_prefix("zabkeeper's \"cluster\" ").unwrap();
+        Cluster { home, port_blocks: PortBlocks::default() }
     }
 
     fn dir(&self) -> PathBuf {
@@ -58,7 +62,9 @@ impl Cluster {
     /// Runs a command that must end with this code. Returns its output.
     #[track_caller]
     fn expect(&self, line: &str, code: i32) -> String {
-        expect(&mut self.command(line), code)
+        let output = expect(&mut self.command(line), code);
+        self.port_blocks.lock_those_of(&self.dir());
+        output
     }
 
     /// Runs a command that waits for nodes, and must succeed.
