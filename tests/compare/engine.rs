@@ -80,6 +80,19 @@ fn zabkeeper_is_like_itself_in_random_sequences() {
     assert_eq!(report.on_purpose(), 0, "{}", table(&report));
 }
 
+/// This flavor grants sessions at most 10 s.
+#[test]
+fn the_tree_is_read_after_a_script_that_outlasts_every_session_timeout() {
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_zabkeeper"))
+        .args(["compare", "--left", "zabkeeper", "--flavor", "defaults", "--show"])
+        .args(["--script", "a open 5000 / a closeSession / a wait 12000"])
+        .output()
+        .unwrap();
+    let shown = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(shown.matches("/t< xid=0 zxid=0 OK").count(), 6, "{shown}");
+}
+
 /// Both sides with TLS, certificates of clients and SASL.
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]

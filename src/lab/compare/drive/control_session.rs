@@ -3,6 +3,10 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::{RecvTimeoutError, bounded};
 
 use super::driver::TIMEOUT;
 use super::transcript::{Entry, Seen, Transcript};
@@ -50,10 +54,12 @@ pub struct ControlSession {
     xid: i32,
     /// The zxid of the last preparation.
     zxid: i64,
+    /// A third of the timeout that the server has granted.
+    ping_interval: Duration,
 }
 
 impl ControlSession {
-    /// Opens a session with a timeout of a minute, and becomes the super user.
+    /// Asks for a session with a timeout of a minute, and becomes the super user.
     pub fn open(server: impl ToEndpoint) -> Result<ControlSession, ControlSessionError> {
         let server = server.to_endpoint().map_err(ClientError::Io)?;
         let mut control = ControlSession::log_in(&server)?;
@@ -67,13 +73,32 @@ impl ControlSession {
     }
 
     fn log_in(server: impl ToEndpoint) -> Result<ControlSession, ControlSessionError> {
-        let (mut raw, _) = RawConnection::open(server, 60_000, TIMEOUT)?;
+        let (mut raw, response) = RawConnection::open(server, 60_000, TIMEOUT)?;
         raw.send_auth("digest", SUPER_TOKEN.as_bytes())?;
         let reply = raw.read_reply()?;
         if reply.header.err != 0 {
             return Err(ControlSessionError::NotSuper);
         }
-        Ok(ControlSession { raw, xid: 0, zxid: 0 })
+        let timeout = Duration::from_millis(response.timeout_ms.unsigned_abs().into());
+        Ok(ControlSession { raw, xid: 0, zxid: 0, ping_interval: timeout / 3 })
+    }
+
+    /// Runs `work`, and pings meanwhile. An expiry would take a zxid in the middle of a script, and
+    /// leave the tree unread.
+    pub fn keep_alive_during(&mut self, work: impl FnOnce()) -> Result<(), ControlSessionError> {
+        let (running, ended) = bounded::<()>(0);
+        thread::scope(|scope| {
+            let pings = scope.spawn(move || {
+                while ended.recv_timeout(self.ping_interval) == Err(RecvTimeoutError::Timeout) {
+                    self.raw.send_ping()?;
+                    self.raw.read_reply()?;
+                }
+                Ok(())
+            });
+            work();
+            drop(running);
+            pings.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
     }
 
     /// Fails if there are nodes that an empty server lacks.

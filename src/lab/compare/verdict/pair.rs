@@ -109,9 +109,12 @@ pub fn play(
         None => prepared(side, is_checked).map_err(failed)?,
     };
     let mut driver = Driver::new(side.endpoint());
-    driver.play(script);
-    driver.collect();
-    let dumped = control.dump(driver.transcript_mut(), script.steps.len());
+    let kept_alive = control.keep_alive_during(|| {
+        driver.play(script);
+        driver.collect();
+    });
+    let dumped =
+        kept_alive.and_then(|()| control.dump(driver.transcript_mut(), script.steps.len()));
     let mut transcript = driver.finish();
     match dumped {
         Ok(()) => *kept = Some(control),
