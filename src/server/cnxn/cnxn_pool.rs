@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use super::cnxn_thread::{self, Parking, Start};
 use super::disconnect::Disconnect;
@@ -31,6 +31,8 @@ const PARKED_SETS_MAX: usize = 16;
 const KEEP_THREAD: Duration = Duration::from_secs(1);
 /// The same while the system is short of threads.
 const KEEP_SCARCE_THREAD: Duration = Duration::from_millis(10);
+/// The number of the thread `CnxnReserve`. The others count from 1.
+const RESERVE_NUMBER: u64 = 0;
 
 /// Work for a thread.
 pub(super) enum Job {
@@ -63,6 +65,8 @@ pub(super) struct CnxnPool {
 struct State {
     /// Has no capacity, so only a waiting thread can take a job. `None` after the end.
     hand_over: Option<Sender<Job>>,
+    /// To the thread `CnxnReserve`. It gets a job only while no other is at work, so at most one waits.
+    reserve: Option<Sender<Job>>,
     budget: ThreadBudget<Job>,
     /// By number.
     threads: FastMap<u64, OwnedThread>,
@@ -71,6 +75,16 @@ struct State {
     ended: Vec<u64>,
     /// The number of threads started so far, used in their names.
     started: u64,
+}
+
+impl State {
+    /// For a job that got no thread while none is at work. Returns it if the reserve has ended.
+    fn give_to_reserve(&mut self, job: Job) -> Result<(), Job> {
+        let Some(reserve) = &self.reserve else { return Err(job) };
+        reserve.send(job).map_err(|error| error.into_inner())?;
+        self.budget.admit_on_reserve();
+        Ok(())
+    }
 }
 
 impl CnxnPool {
@@ -91,6 +105,7 @@ impl CnxnPool {
         let (hand_over, next) = bounded(0);
         let state = State {
             hand_over: Some(hand_over),
+            reserve: None,
             budget,
             threads: FastMap::default(),
             ended: Vec::new(),
@@ -100,6 +115,23 @@ impl CnxnPool {
         let sets = cores.clamp(1, PARKED_SETS_MAX);
         let parked = (0..sets).map(|_| ParkedCnxns::new()).collect::<Result<_, _>>()?;
         Ok(CnxnPool { parked, permits: ThreadPermits::new(possible, cores), next, state })
+    }
+
+    /// Starts the thread `CnxnReserve`. All other threads end when they are idle, and the system may
+    /// then refuse every new one. Java's workers never end.
+    pub(super) fn start_reserve(self: &Arc<Self>) -> io::Result<()> {
+        let (reserve, jobs) = unbounded();
+        let pool = Arc::clone(self);
+        let body = move || {
+            let _ending = Ending { pool: &pool, number: RESERVE_NUMBER };
+            jobs.into_iter().for_each(|job| pool.work(job, || None));
+        };
+        let name = "CnxnReserve";
+        let thread = thread::spawn_lean(name, CNXN_STACK_BYTES, thread::IfRefused::Retry, body)?;
+        let mut state = self.state.lock();
+        state.reserve = Some(reserve);
+        state.threads.insert(RESERVE_NUMBER, thread);
+        Ok(())
     }
 
     /// The connections without a thread.
@@ -119,7 +151,7 @@ impl CnxnPool {
     }
 
     /// Gives a job to a waiting thread or a new one, or lets it wait for one. Errors, with the job: the
-    /// system refuses even one thread, or [`CnxnPool::end`] was called.
+    /// system refuses a thread and the reserve has ended, or [`CnxnPool::end`] was called.
     pub(super) fn give(self: &Arc<Self>, job: Job) -> Result<(), (Job, io::Error)> {
         let (job, number) = {
             let mut state = self.state.lock();
@@ -154,7 +186,7 @@ impl CnxnPool {
             let job = first.lock().take();
             drop(first);
             if let Some(job) = job {
-                pool.work(job);
+                pool.work(job, || pool.await_job());
             }
         };
         match thread::spawn_lean(
@@ -171,14 +203,15 @@ impl CnxnPool {
                 let Some(job) = job.lock().take() else { return Ok(()) };
                 let (priority, mut state) = (job.priority(), self.state.lock());
                 let waits = state.budget.refused(job, priority);
+                let waits = waits.or_else(|job| state.give_to_reserve(job));
                 self.permits.publish(&state.budget);
                 waits.map_err(|job| (job, error))
             }
         }
     }
 
-    /// The body of a thread.
-    fn work(&self, mut job: Job) {
+    /// Does this job, and those that wait. When none is left, `await_job` may bring another.
+    fn work(&self, mut job: Job, await_job: impl Fn() -> Option<Job>) {
         loop {
             match job {
                 Job::Serve(open, start) => match cnxn_thread::run(open, start, &self.permits) {
@@ -200,12 +233,16 @@ impl CnxnPool {
                     }
                 }
             }
-            let keep = if thread_shortage::is_on() { KEEP_SCARCE_THREAD } else { KEEP_THREAD };
-            match self.finish_job().or_else(|| self.next.recv_timeout(keep).ok()) {
+            match self.finish_job().or_else(&await_job) {
                 Some(another) => job = another,
                 None => return, // Nothing to do, or the server ends.
             }
         }
+    }
+
+    fn await_job(&self) -> Option<Job> {
+        let keep = if thread_shortage::is_on() { KEEP_SCARCE_THREAD } else { KEEP_THREAD };
+        self.next.recv_timeout(keep).ok()
     }
 
     /// Returns a job that has waited for a thread.
@@ -223,6 +260,7 @@ impl CnxnPool {
         let (threads, waiting) = {
             let mut state = self.state.lock();
             state.hand_over = None;
+            state.reserve = None;
             (std::mem::take(&mut state.threads), state.budget.take_waiting())
         };
         drop(waiting);

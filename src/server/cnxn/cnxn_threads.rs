@@ -37,7 +37,7 @@ pub(super) struct CnxnThreads {
 }
 
 impl CnxnThreads {
-    /// Starts the threads `ParkedCnxns`, for the connections of `slot`.
+    /// Starts the threads `CnxnReserve` and `ParkedCnxns`, for the connections of `slot`.
     pub(super) fn start(slot: &Arc<ServerSlot>) -> io::Result<CnxnThreads> {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         let dedicated = slot.config().connections.dedicated_connection_threads as usize;
@@ -49,6 +49,7 @@ impl CnxnThreads {
             pool,
             listen_to_parked: Mutex::new(Rank::Leaf, Vec::new()),
         };
+        threads.pool.start_reserve()?;
         for number in 0..threads.pool.parked().len() {
             let pool = Arc::clone(&threads.pool);
             let body = move || parked_thread::run(&pool, number, limits);

@@ -113,6 +113,11 @@ impl<J> ThreadBudget<J> {
         Ok(())
     }
 
+    /// Counts a job that has come back from [`refused`](Self::refused), and has a thread after all.
+    pub(super) fn admit_on_reserve(&mut self) {
+        self.working += 1;
+    }
+
     /// Takes all waiting jobs.
     pub(super) fn take_waiting(&mut self) -> Vec<J> {
         self.new.drain(..).chain(self.sessions.drain(..)).collect()

@@ -119,6 +119,12 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     assert!(lower.arg(node.pid().unwrap().to_string()).status().unwrap().success());
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
     write_and_read(&mut clients);
+    // No thread of the pool can start again.
+    cluster.await_that("the end of the pool's threads", || {
+        (!node.thread_names().iter().any(|name| name.starts_with("Cnxn-"))).then_some(())
+    });
+    clients.extend((0..3).map(|_| node.client(SESSION_MS)));
+    write_and_read(&mut clients);
 }
 
 /// The leader's 100 clients have their threads. Then other processes leave only `free` more.
