@@ -13,7 +13,7 @@ use super::disconnect::Disconnect;
 use super::server_cnxn::ServerCnxn;
 use crate::common::config::ServerConfig;
 use crate::common::os::priority;
-use crate::common::thread;
+use crate::common::{thread, thread_shortage};
 use crate::metrics::ServerMetrics;
 use crate::tls::context::TlsContext;
 use crate::tls::detection::detect;
@@ -126,13 +126,17 @@ pub(super) fn secure(
             return Err(Disconnect::HandshakeLimit);
         };
         // The handshake touches 24 KiB of its stack, more than everything else that a connection
-        // does.
-        let accept = || {
+        // does. So it has a thread of its own, unless the system might refuse one.
+        let accept = || tls.context.accept(cnxn.wire(), deadline);
+        let accept_apart = || {
             priority::yield_to_others();
-            tls.context.accept(cnxn.wire(), deadline)
+            accept()
         };
-        let accepted = thread::run_apart("TlsHandshake", thread::STACK_BYTES, accept);
-        accepted.flatten().map_err(failed)?;
+        let accepted = match thread_shortage::is_on() {
+            true => accept(),
+            false => thread::run_apart("TlsHandshake", thread::STACK_BYTES, accept_apart).flatten(),
+        };
+        accepted.map_err(failed)?;
     }
     let certificates = cnxn.wire().peer_certificates();
     // Java makes the empty subject an id, which all such certificates share. Here they have none.

@@ -4,6 +4,7 @@
 //! part of a short connection. Near the system's limit on threads, work [waits](super::thread_budget).
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -77,16 +78,6 @@ struct State {
     started: u64,
 }
 
-impl State {
-    /// For a job that got no thread while none is at work. Returns it if the reserve has ended.
-    fn give_to_reserve(&mut self, job: Job) -> Result<(), Job> {
-        let Some(reserve) = &self.reserve else { return Err(job) };
-        reserve.send(job).map_err(|error| error.into_inner())?;
-        self.budget.admit_on_reserve();
-        Ok(())
-    }
-}
-
 impl CnxnPool {
     /// No threads yet. There is a set of parked connections for each of the `cores`, up to a limit.
     /// The process may have `thread_limit` threads, and `dedicated` connections should have their own.
@@ -123,8 +114,14 @@ impl CnxnPool {
         let (reserve, jobs) = unbounded();
         let pool = Arc::clone(self);
         let body = move || {
-            let _ending = Ending { pool: &pool, number: RESERVE_NUMBER };
-            jobs.into_iter().for_each(|job| pool.work(job, || None));
+            for job in jobs {
+                let mut next = Some(job);
+                while let Some(job) = next {
+                    // No thread could replace this one, so it outlives a fault in a client's request.
+                    let outcome = catch_unwind(AssertUnwindSafe(|| pool.work(job, || None)));
+                    next = outcome.err().and_then(|_| pool.finish_job());
+                }
+            }
         };
         let name = "CnxnReserve";
         let thread = thread::spawn_lean(name, CNXN_STACK_BYTES, thread::IfRefused::Retry, body)?;
@@ -150,8 +147,8 @@ impl CnxnPool {
         &self.parked[open.cnxn().id() as usize % sets]
     }
 
-    /// Gives a job to a waiting thread or a new one, or lets it wait for one. Errors, with the job: the
-    /// system refuses a thread and the reserve has ended, or [`CnxnPool::end`] was called.
+    /// Gives a job to a waiting thread or a new one, or lets it wait for one. Errors, with the job:
+    /// [`CnxnPool::end`] was called.
     pub(super) fn give(self: &Arc<Self>, job: Job) -> Result<(), (Job, io::Error)> {
         let (job, number) = {
             let mut state = self.state.lock();
@@ -203,11 +200,22 @@ impl CnxnPool {
                 let Some(job) = job.lock().take() else { return Ok(()) };
                 let (priority, mut state) = (job.priority(), self.state.lock());
                 let waits = state.budget.refused(job, priority);
-                let waits = waits.or_else(|job| state.give_to_reserve(job));
+                let waits = waits.or_else(|job| self.give_to_reserve(&mut state, job));
                 self.permits.publish(&state.budget);
                 waits.map_err(|job| (job, error))
             }
         }
+    }
+
+    /// For a job that got no thread while none is at work. Returns it if the pool has ended.
+    fn give_to_reserve(&self, state: &mut State, job: Job) -> Result<(), Job> {
+        let Some(reserve) = &state.reserve else { return Err(job) };
+        state.budget.admit_on_reserve();
+        // The job must see from its start that threads are scarce.
+        self.permits.publish(&state.budget);
+        let sent = reserve.send(job);
+        assert!(sent.is_ok(), "the reserve ends only with the pool");
+        Ok(())
     }
 
     /// Does this job, and those that wait. When none is left, `await_job` may bring another.

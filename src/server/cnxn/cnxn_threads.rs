@@ -68,8 +68,8 @@ impl CnxnThreads {
         self.client_files
     }
 
-    /// Serves an accepted connection on a thread, until it ends. Errors: the system refuses threads,
-    /// or [`stop`](Self::stop) was called. Then the connection is closed.
+    /// Serves an accepted connection on a thread, until it ends. Errors:
+    /// [`stop`](Self::stop) was called. Then the connection is closed.
     pub(super) fn serve(&self, open: OpenCnxn, security: Security) -> io::Result<()> {
         let job = Job::Serve(open, Start::Accepted(security, Instant::now()));
         self.pool.give(job).map_err(|(_job, error)| error)

@@ -1,4 +1,4 @@
-//! Shares the threads that the system allows among the connections, and leaves a reserve.
+//! Shares the threads that the system allows among the connections, and leaves some for others.
 //!
 //! The server's roles, its admin port and other processes need threads too, so connections get less
 //! than half of the limit. Of that budget:
@@ -41,6 +41,8 @@ pub(super) struct ThreadBudget<J> {
     max: usize,
     /// Whether the system is short of threads.
     pub(super) is_short: bool,
+    /// Whether a job has needed the pool's reserve, until no job is left.
+    uses_reserve: bool,
     working: usize,
     new: VecDeque<J>,
     sessions: VecDeque<J>,
@@ -52,7 +54,15 @@ impl<J> ThreadBudget<J> {
         let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         let max = (limit.saturating_sub(OWN_THREADS) / 2).max(BUDGET_MIN);
         let (new, sessions) = (VecDeque::new(), VecDeque::new());
-        ThreadBudget { configured: max, max, is_short: false, working: 0, new, sessions }
+        ThreadBudget {
+            configured: max,
+            max,
+            is_short: false,
+            uses_reserve: false,
+            working: 0,
+            new,
+            sessions,
+        }
     }
 
     /// The most threads for connections.
@@ -67,7 +77,7 @@ impl<J> ThreadBudget<J> {
 
     /// Whether connections have to give their threads back as soon as they can.
     pub(super) fn is_scarce(&self) -> bool {
-        self.working >= self.max() / 2
+        self.uses_reserve || self.working >= self.max() / 2
     }
 
     /// Whether a job waits for a thread.
@@ -98,6 +108,7 @@ impl<J> ThreadBudget<J> {
         self.working -= 1;
         if self.working == 0 && !self.has_waiting() {
             self.max = self.configured;
+            self.uses_reserve = false;
         }
     }
 
@@ -115,6 +126,7 @@ impl<J> ThreadBudget<J> {
 
     /// Counts a job that has come back from [`refused`](Self::refused), and has a thread after all.
     pub(super) fn admit_on_reserve(&mut self) {
+        self.uses_reserve = true;
         self.working += 1;
     }
 

@@ -1,9 +1,11 @@
 //! A member that may have far fewer threads than it has busy clients.
 
+use std::net::TcpStream;
 use std::process::Command;
 
 use rustix::process::geteuid;
 use zabkeeper::client::ZooKeeper;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::os::file_limit;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
 use zabkeeper::proto::{OpCode, Zxid};
@@ -11,7 +13,9 @@ use zabkeeper::proto::{OpCode, Zxid};
 use crate::harness::administered::administered;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::start_with_leader_3;
+use crate::security::tls::greet;
 use crate::support::TIMEOUT;
+use crate::support::certificates::Certificates;
 use crate::support::http::get;
 use crate::support::server::Target::Zabkeeper as Z;
 use crate::support::skip::skip_unless_required;
@@ -107,7 +111,10 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     let setup = ClusterSetup::new(&[Z])
         .conf("idleConnectionParkMs=10m")
         .conf(&format!("maxSessionTimeout={SESSION_MS}"));
+    let (certificates, secure_port) = (Certificates::new("both"), Port::claim().unwrap());
+    let setup = certificates.conf("ssl.").iter().fold(setup, |setup, line| setup.conf(line));
     let mut cluster = Cluster::prepare(&setup);
+    cluster.node(1).set_conf("secureClientPort", &secure_port.number().to_string());
     let as_user = as_own_user(1);
     cluster.node_mut(1).wrapper = as_user.clone();
     cluster.start_all();
@@ -123,8 +130,15 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     cluster.await_that("the end of the pool's threads", || {
         (!node.thread_names().iter().any(|name| name.starts_with("Cnxn-"))).then_some(())
     });
+    // Neither of these may keep the only thread.
+    let _silent = TcpStream::connect(node.addr()).unwrap();
+    let mut stalled = clients.pop().unwrap();
+    stalled.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap();
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
     write_and_read(&mut clients);
+    cluster.await_that("a TLS handshake", || {
+        greet(secure_port.addr(), &certificates.key_store(), &certificates.trust_store()).ok()
+    });
 }
 
 /// The leader's 100 clients have their threads. Then other processes leave only `free` more.
