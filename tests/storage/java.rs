@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::persistence::StreamMode;
 use zabkeeper::persistence::disk::Disk;
 use zabkeeper::persistence::real_disk::RealDisk;
@@ -113,10 +114,8 @@ impl Drop for Server {
 /// Starts Java's server there. It writes a snapshot as soon as it has restored its tree.
 fn restart_with_java(dir: &Path, last_zxid: i64) -> Option<()> {
     let mut java = java()?;
-    let port = {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        listener.local_addr().unwrap().port()
-    };
+    let reserved = Port::claim().unwrap();
+    let port = reserved.number();
     let config = dir.join("zoo.cfg");
     let text = format!(
         "dataDir={}\nclientPort={port}\nclientPortAddress=127.0.0.1\ntickTime=2000\n\

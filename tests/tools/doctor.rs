@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
+use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::process::Process;
 
 use crate::logs::{damaged_log, log, records};
@@ -139,8 +140,9 @@ fn a_start_needs_a_correct_configuration_and_its_port() {
     let dir = data_dir();
     let dir = dir.path();
     fs::remove_file(dir.join("data/version-2/snapshot.10.tmp")).unwrap();
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = taken.local_addr().unwrap();
+    let port = Port::claim().unwrap();
+    let address = port.addr();
+    let taken = TcpListener::bind(address).unwrap();
     let configure = |more: &str| {
         let text = format!(
             "dataDir=data\nclientPort={}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n{more}\n",

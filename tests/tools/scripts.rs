@@ -2,7 +2,6 @@
 //! under `set -u`.
 
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -75,7 +74,8 @@ fn a_missing_binary_is_named() {
 #[test]
 fn initialize_makes_directories_that_a_server_starts_with() {
     let dir = directory(&Vec::new());
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let reserved = Port::claim().unwrap();
+    let port = reserved.number();
     let (data, logs) = (dir.path().join("my data"), dir.path().join("my logs"));
     let config =
         format!("dataDir = {}\ndataLogDir={}\nclientPort={port}\n", data.display(), logs.display());

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::*;
 use crate::common::config::{Configuration, SystemProperties};
+use crate::common::net::reserved_port::Port;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::thread::ServerListener;
 use crate::jute::{Jute, Limits, OutputExt};
@@ -50,7 +51,7 @@ mod stuck_disk;
 struct Leading {
     peer: Arc<QuorumPeer>,
     thread: Option<JoinHandle<RoleResult>>,
-    port: u16,
+    port: Port,
     factory: ServerCnxnFactory,
     _dir: tempfile::TempDir,
 }
@@ -64,15 +65,16 @@ impl Leading {
     /// Starts with servers 1 and 3, and the server in this line.
     fn start_with(history: &[i64], properties: &str, other: &str) -> Leading {
         let dir = tempfile::tempdir().unwrap();
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = Port::claim().unwrap();
         let data = dir.path().join("data");
         std::fs::create_dir(&data).unwrap();
         std::fs::write(data.join("myid"), "3").unwrap();
         let conf = dir.path().join("zoo.cfg");
         let text = format!(
             "tickTime=200\ninitLimit=100\nsyncLimit=50\ndataDir={}\nclientPort=1\n{properties}\n\
-             server.1=127.0.0.1:2:5\n{other}\nserver.3=127.0.0.1:{port}:4\n",
-            data.display()
+             server.1=127.0.0.1:2:5\n{other}\nserver.3={}:4\n",
+            data.display(),
+            port.addr()
         );
         std::fs::write(&conf, text).unwrap();
         let args = [conf.to_str().unwrap().to_owned()];
@@ -120,7 +122,7 @@ impl Leading {
     fn connect(&self) -> Learner {
         let deadline = Instant::now() + TIMEOUT;
         let socket = loop {
-            match std::net::TcpStream::connect(("127.0.0.1", self.port)) {
+            match std::net::TcpStream::connect(self.port.addr()) {
                 Ok(socket) => break socket,
                 Err(error) => assert!(Instant::now() < deadline, "{error}"),
             }

@@ -234,6 +234,7 @@ mod tests {
     use std::slice;
 
     use super::*;
+    use crate::common::net::reserved_port::Port;
 
     const LONG: Duration = Duration::from_secs(60);
 
@@ -301,8 +302,8 @@ mod tests {
 
     #[test]
     fn each_failure_has_its_address() {
-        let (listener, closed) = open();
-        drop(listener);
+        let port = Port::claim().unwrap();
+        let closed = HostPort::new("127.0.0.1", port.number());
         let (slow, unknown) = (HostPort::new("slow", 1), HostPort::new("nobody", 1));
         assert_eq!(dial(&[], LONG, true), Err(Vec::new()));
         let refused = (closed.clone(), ErrorKind::ConnectionRefused);

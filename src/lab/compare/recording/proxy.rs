@@ -348,6 +348,7 @@ fn pump(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::common::net::reserved_port::Port;
     use crate::compare::recording::RecordingReader;
 
     fn bytes_until_end(stream: &mut TcpStream) -> Vec<u8> {
@@ -448,9 +449,9 @@ mod tests {
     #[test]
     fn a_server_that_is_not_there_closes_the_connection() {
         let dir = tempfile::tempdir().unwrap();
-        let gone = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let gone = Port::claim().unwrap();
         let out = dir.path().join("recording");
-        let proxy = RecordingProxy::start("127.0.0.1:0", gone, &out).unwrap();
+        let proxy = RecordingProxy::start("127.0.0.1:0", gone.addr(), &out).unwrap();
         let mut client = TcpStream::connect(proxy.addr()).unwrap();
         assert_eq!(bytes_until_end(&mut client), b"");
         assert_eq!(proxy.shutdown().unwrap(), Recorded { connections: 1, frames: 0 });
