@@ -19,7 +19,7 @@ use super::open_cnxn::OpenCnxn;
 use super::read_turns::{EndReads, end_turn};
 use super::server_cnxn::ServerCnxn;
 use super::server_slot::{ServerSlot, Serving};
-use super::slow_clients::{self, STALL_TIMEOUT};
+use super::slow_clients;
 use super::thread_permits::{ThreadPermit, ThreadPermits};
 use crate::common::net::wire::Wire;
 use crate::status::verdict::{Timings, changed_files_line, notice_line};
@@ -132,22 +132,29 @@ fn greet(
     permits: &Arc<ThreadPermits>,
     accepted: Instant,
 ) -> Result<(), Disconnect> {
-    let soon = slow_clients::first_packet_deadline(permits, accepted);
+    let is_scarce = permits.are_threads_scarce();
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let server = open.server().ok_or(Disconnect::NotRunning)?;
-    if let Some(soon) = soon {
-        cnxn.wire().wait_until_readable(soon).map_err(|_| Disconnect::Sessionless)?;
-    }
-    if let Some(tls) = slot.tls().filter(|_| security != Security::Plain) {
-        let outstanding = slot.cnxns().outstanding_handshakes();
-        secure(tls, slot.metrics(), outstanding, &**server, cnxn, security, soon.is_some())?;
-    }
     let timeout_ms =
         u64::try_from(slot.config().connections.sessionless_cnxn_timeout_ms).unwrap_or(0);
     let timeout = Duration::from_millis(timeout_ms.max(1));
-    let deadline = Instant::now() + soon.map_or(timeout, |_| timeout.min(STALL_TIMEOUT));
+    if is_scarce {
+        // The time in the queue counts, so that silent connections leave it quickly.
+        slow_clients::await_first_packet(cnxn, permits, accepted, accepted + timeout)?;
+    }
+    if let Some(tls) = slot.tls().filter(|_| security != Security::Plain) {
+        let outstanding = slot.cnxns().outstanding_handshakes();
+        secure(tls, slot.metrics(), outstanding, &**server, cnxn, security, is_scarce)?;
+    }
+    let since = Instant::now();
+    let read_more = |frames: &mut FrameReader| {
+        if is_scarce {
+            slow_clients::await_first_packet(cnxn, permits, since, since + timeout)?;
+        }
+        fill_until(cnxn, frames, since + timeout)
+    };
     while frames.buffered().len() < 4 {
-        fill_until(cnxn, frames, deadline)?;
+        read_more(frames)?;
     }
     if let Some(mut answer) = server.answer_four_letter_word(cnxn, frames.buffered())? {
         if frames.buffered().strip_prefix(b"srvr") == Some(Timings::ARGUMENT.as_bytes()) {
@@ -159,7 +166,7 @@ fn greet(
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
     }
-    handshake(open, server, frames, permits, deadline)
+    handshake(open, server, frames, permits, read_more)
 }
 
 fn report(slot: &ServerSlot, cnxn: &ServerCnxn, reason: &Disconnect) {
@@ -209,14 +216,14 @@ fn handshake(
     server: &Serving,
     frames: &mut FrameReader,
     permits: &Arc<ThreadPermits>,
-    deadline: Instant,
+    read_more: impl Fn(&mut FrameReader) -> Result<(), Disconnect>,
 ) -> Result<(), Disconnect> {
     let (slot, cnxn) = (open.slot(), open.cnxn());
     let length_max = slot.config().packets.jute_maxbuffer.min(CONNECT_BYTES_MAX);
     let length = loop {
         match next_frame(&**server, frames, length_max) {
             Ok(Some(length)) => break length,
-            Ok(None) => fill_until(cnxn, frames, deadline)?,
+            Ok(None) => read_more(frames)?,
             Err(Disconnect::Length(length, _)) => return Err(Disconnect::ConnectLength(length)),
             Err(error) => return Err(error),
         }

@@ -13,7 +13,7 @@ use super::thread_permits::ThreadPermits;
 use crate::common::time;
 
 /// How long a client may keep others waiting. It is far below the usual timeouts of their sessions.
-pub(super) const STALL_TIMEOUT: Duration = Duration::from_millis(500);
+const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Waits until the client has read enough of its replies.
@@ -90,14 +90,31 @@ fn check_new_session(open: &OpenCnxn) -> Result<(), Disconnect> {
     Ok(())
 }
 
-/// While threads are scarce: when a new connection must have sent its first packet. The time in the
-/// queue counts, so that silent connections leave it quickly.
-pub(super) fn first_packet_deadline(permits: &ThreadPermits, accepted: Instant) -> Option<Instant> {
-    permits.are_threads_scarce().then(|| accepted + STALL_TIMEOUT)
+/// Waits for bytes of the first packet, which the client could have sent `since`. Bytes that have
+/// already come count, however long the connection has waited for its thread.
+pub(super) fn await_first_packet(
+    cnxn: &ServerCnxn,
+    permits: &ThreadPermits,
+    since: Instant,
+    deadline: Instant,
+) -> Result<(), Disconnect> {
+    let mut until = Instant::now();
+    while let Err(error) = cnxn.wire().wait_until_readable(until) {
+        if error.kind() != ErrorKind::TimedOut || until >= deadline || blocks_others(permits, since)
+        {
+            return Err(Disconnect::Sessionless);
+        }
+        until = deadline.min(Instant::now() + POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+fn blocks_others(permits: &ThreadPermits, since: Instant) -> bool {
+    permits.do_others_wait() && since.elapsed() >= STALL_TIMEOUT
 }
 
 fn check(permits: &ThreadPermits, since: Instant, what: &str) -> Result<(), Disconnect> {
-    if permits.do_others_wait() && since.elapsed() >= STALL_TIMEOUT {
+    if blocks_others(permits, since) {
         let why = format!("the client {what}, and others wait for its thread");
         return Err(Disconnect::Io(io::Error::new(ErrorKind::TimedOut, why)));
     }

@@ -1,10 +1,12 @@
 //! A member that may have far fewer threads than it has busy clients.
 
+use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
+use std::time::Duration;
 
 use rustix::process::geteuid;
-use zabkeeper::client::ZooKeeper;
+use zabkeeper::client::{RawConnection, ZooKeeper, new_session_request};
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::os::file_limit;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
@@ -110,6 +112,7 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     }
     let setup = ClusterSetup::new(&[Z])
         .conf("idleConnectionParkMs=10m")
+        .conf("nio.sessionlessCnxnTimeout=600000")
         .conf(&format!("maxSessionTimeout={SESSION_MS}"));
     let (certificates, secure_port) = (Certificates::new("both"), Port::claim().unwrap());
     let setup = certificates.conf("ssl.").iter().fold(setup, |setup, line| setup.conf(line));
@@ -130,8 +133,14 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     cluster.await_that("the end of the pool's threads", || {
         (!node.thread_names().iter().any(|name| name.starts_with("Cnxn-"))).then_some(())
     });
-    // Neither of these may keep the only thread.
+    // Nobody else waits for the only thread, so this client may take its time, as with Java.
+    let mut late = RawConnection::connect(node.addr(), TIMEOUT).unwrap();
+    std::thread::sleep(Duration::from_secs(1));
+    late.handshake(&new_session_request(SESSION_MS)).expect("an answer to a late first packet");
+    // None of these may keep the only thread.
     let _silent = TcpStream::connect(node.addr()).unwrap();
+    let mut stalled_in_first_packet = TcpStream::connect(node.addr()).unwrap();
+    stalled_in_first_packet.write_all(&[0, 0, 0, 44, 0]).unwrap();
     let mut stalled = clients.pop().unwrap();
     stalled.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap();
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
