@@ -66,7 +66,7 @@ pub(super) struct CnxnPool {
 struct State {
     /// Has no capacity, so only a waiting thread can take a job. `None` after the end.
     hand_over: Option<Sender<Job>>,
-    /// To the thread `CnxnReserve`. It gets a job only while no other is at work, so at most one waits.
+    /// To the thread `CnxnReserve`. It gets a job only while it has none, so at most one waits.
     reserve: Option<Sender<Job>>,
     budget: ThreadBudget<Job>,
     /// By number.
@@ -118,8 +118,8 @@ impl CnxnPool {
                 let mut next = Some(job);
                 while let Some(job) = next {
                     // No thread could replace this one, so it outlives a fault in a client's request.
-                    let outcome = catch_unwind(AssertUnwindSafe(|| pool.work(job, || None)));
-                    next = outcome.err().and_then(|_| pool.finish_job());
+                    let _ = catch_unwind(AssertUnwindSafe(|| pool.work(job)));
+                    next = pool.finish_job(ThreadBudget::finish_on_reserve);
                 }
             }
         };
@@ -152,15 +152,15 @@ impl CnxnPool {
     pub(super) fn give(self: &Arc<Self>, job: Job) -> Result<(), (Job, io::Error)> {
         let (job, number) = {
             let mut state = self.state.lock();
-            let State { hand_over: Some(hand_over), budget, .. } = &mut *state else {
+            let Some(hand_over) = state.hand_over.clone() else {
                 return Err((job, io::Error::other("shutting down")));
             };
             let priority = job.priority();
-            budget.is_short = thread_shortage::is_on();
-            let admitted = budget.admit(job, priority);
-            self.permits.publish(budget);
+            state.budget.is_short = thread_shortage::is_on();
+            let admitted = state.budget.admit(job, priority);
+            self.publish(&mut state);
             let Some(job) = admitted else {
-                let max = budget.max();
+                let max = state.budget.max();
                 drop(state);
                 client_line!(
                     Warn,
@@ -180,10 +180,11 @@ impl CnxnPool {
         let (pool, first) = (Arc::clone(self), Arc::clone(&job));
         let body = move || {
             let _ending = Ending { pool: &pool, number };
-            let job = first.lock().take();
+            let mut next = first.lock().take();
             drop(first);
-            if let Some(job) = job {
-                pool.work(job, || pool.await_job());
+            while let Some(job) = next {
+                pool.work(job);
+                next = pool.finish_job(ThreadBudget::finish).or_else(|| pool.await_job());
             }
         };
         match thread::spawn_lean(
@@ -199,51 +200,54 @@ impl CnxnPool {
             Err(error) => {
                 let Some(job) = job.lock().take() else { return Ok(()) };
                 let (priority, mut state) = (job.priority(), self.state.lock());
-                let waits = state.budget.refused(job, priority);
-                let waits = waits.or_else(|job| self.give_to_reserve(&mut state, job));
-                self.permits.publish(&state.budget);
-                waits.map_err(|job| (job, error))
+                if state.hand_over.is_none() {
+                    state.budget.abandon();
+                    return Err((job, error));
+                }
+                state.budget.refused(job, priority);
+                self.publish(&mut state);
+                Ok(())
             }
         }
     }
 
-    /// For a job that got no thread while none is at work. Returns it if the pool has ended.
-    fn give_to_reserve(&self, state: &mut State, job: Job) -> Result<(), Job> {
-        let Some(reserve) = &state.reserve else { return Err(job) };
-        state.budget.admit_on_reserve();
+    /// Tells the connections of a change in the budget, and gives a waiting job to a free reserve.
+    fn publish(&self, state: &mut State) {
+        let State { reserve, budget, .. } = state;
+        let job = reserve.as_ref().and_then(|_| budget.next_for_reserve());
         // The job must see from its start that threads are scarce.
-        self.permits.publish(&state.budget);
-        let sent = reserve.send(job);
-        assert!(sent.is_ok(), "the reserve ends only with the pool");
-        Ok(())
+        self.permits.publish(budget);
+        if let Some((reserve, job)) = reserve.as_ref().zip(job) {
+            let sent = reserve.send(job);
+            assert!(sent.is_ok(), "the reserve ends only with the pool");
+        }
     }
 
-    /// Does this job, and those that wait. When none is left, `await_job` may bring another.
-    fn work(&self, mut job: Job, await_job: impl Fn() -> Option<Job>) {
-        loop {
-            match job {
-                Job::Serve(open, start) => match cnxn_thread::run(open, start, &self.permits) {
-                    Some((open, Parking::Silent(silence))) => {
-                        if let Err(open) = self.set_for(&open, false).add(open, silence) {
-                            job = Job::Serve(open, Start::NotParked);
-                            continue;
-                        }
-                    }
-                    Some((open, Parking::Busy(received))) => {
-                        let rest = Job::Serve(open, Start::Woken(received, None));
-                        self.state.lock().budget.postpone(rest);
-                    }
-                    None => {}
-                },
-                Job::End(ended) => {
-                    for (open, reason) in ended {
-                        cnxn_thread::end(open, &reason);
-                    }
+    fn work(&self, job: Job) {
+        match job {
+            Job::Serve(open, start) => self.serve(open, start),
+            Job::End(ended) => {
+                for (open, reason) in ended {
+                    cnxn_thread::end(open, &reason);
                 }
             }
-            match self.finish_job().or_else(&await_job) {
-                Some(another) => job = another,
-                None => return, // Nothing to do, or the server ends.
+        }
+    }
+
+    fn serve(&self, mut open: OpenCnxn, mut start: Start) {
+        loop {
+            match cnxn_thread::run(open, start, &self.permits) {
+                Some((silent, Parking::Silent(silence))) => {
+                    let Err(back) = self.set_for(&silent, false).add(silent, silence) else {
+                        return;
+                    };
+                    (open, start) = (back, Start::NotParked);
+                }
+                Some((open, Parking::Busy(received))) => {
+                    let rest = Job::Serve(open, Start::Woken(received, None));
+                    return self.state.lock().budget.postpone(rest);
+                }
+                None => return,
             }
         }
     }
@@ -254,11 +258,11 @@ impl CnxnPool {
     }
 
     /// Returns a job that has waited for a thread.
-    fn finish_job(&self) -> Option<Job> {
+    fn finish_job(&self, finish: fn(&mut ThreadBudget<Job>) -> Option<Job>) -> Option<Job> {
         let mut state = self.state.lock();
         state.budget.is_short = thread_shortage::is_on();
-        let next = state.budget.finish();
-        self.permits.publish(&state.budget);
+        let next = finish(&mut state.budget);
+        self.publish(&mut state);
         next
     }
 

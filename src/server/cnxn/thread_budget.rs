@@ -8,6 +8,9 @@
 //! | half | threads are scarce: a connection gives its thread back when its requests are handled |
 //! | three quarters | clients with a session wait for a thread |
 //! | all | new connections wait too; they may be probes, and go first |
+//!
+//! The pool's reserve is outside the budget. It takes a job whenever one waits, because the threads
+//! at work may all be blocked by their clients.
 
 use std::collections::VecDeque;
 
@@ -41,8 +44,8 @@ pub(super) struct ThreadBudget<J> {
     max: usize,
     /// Whether the system is short of threads.
     pub(super) is_short: bool,
-    /// Whether a job has needed the pool's reserve, until no job is left.
-    uses_reserve: bool,
+    is_reserve_busy: bool,
+    /// Without the reserve.
     working: usize,
     new: VecDeque<J>,
     sessions: VecDeque<J>,
@@ -58,7 +61,7 @@ impl<J> ThreadBudget<J> {
             configured: max,
             max,
             is_short: false,
-            uses_reserve: false,
+            is_reserve_busy: false,
             working: 0,
             new,
             sessions,
@@ -77,7 +80,7 @@ impl<J> ThreadBudget<J> {
 
     /// Whether connections have to give their threads back as soon as they can.
     pub(super) fn is_scarce(&self) -> bool {
-        self.uses_reserve || self.working >= self.max() / 2
+        self.is_reserve_busy || self.working >= self.max() / 2
     }
 
     /// Whether a job waits for a thread.
@@ -91,7 +94,7 @@ impl<J> ThreadBudget<J> {
         self.next()
     }
 
-    /// Lets the rest of a job wait behind the others. Call [`finish`](Self::finish) next.
+    /// Lets the rest of a job wait behind the others. Finish the job next.
     pub(super) fn postpone(&mut self, rest: J) {
         self.sessions.push_back(rest);
     }
@@ -106,33 +109,44 @@ impl<J> ThreadBudget<J> {
     pub(super) fn abandon(&mut self) {
         assert!(self.working > 0, "more jobs have ended than begun");
         self.working -= 1;
-        if self.working == 0 && !self.has_waiting() {
-            self.max = self.configured;
-            self.uses_reserve = false;
-        }
+        self.restore_max_if_done();
     }
 
     /// Called when the system has refused the thread for an admitted job: others use more than their
-    /// half. The job waits for one of the threads at work, and comes back if there is none.
-    pub(super) fn refused(&mut self, job: J, priority: Priority) -> Result<(), J> {
-        self.abandon();
-        if self.working == 0 {
-            return Err(job);
-        }
-        self.max = self.max.min(self.working / 2).max(BUDGET_MIN);
+    /// half. The job waits again.
+    pub(super) fn refused(&mut self, job: J, priority: Priority) {
         self.queue(priority).push_front(job);
-        Ok(())
+        self.abandon();
+        self.max = self.max.min(self.working / 2).max(BUDGET_MIN);
     }
 
-    /// Counts a job that has come back from [`refused`](Self::refused), and has a thread after all.
-    pub(super) fn admit_on_reserve(&mut self) {
-        self.uses_reserve = true;
-        self.working += 1;
+    /// Returns a waiting job if the reserve is free for it.
+    pub(super) fn next_for_reserve(&mut self) -> Option<J> {
+        if self.is_reserve_busy {
+            return None;
+        }
+        let job = self.new.pop_front().or_else(|| self.sessions.pop_front());
+        self.is_reserve_busy = job.is_some();
+        job
+    }
+
+    /// Called when a job has ended on the reserve. Returns its next one.
+    pub(super) fn finish_on_reserve(&mut self) -> Option<J> {
+        assert!(self.is_reserve_busy, "the reserve has ended a job that it did not begin");
+        self.is_reserve_busy = false;
+        self.restore_max_if_done();
+        self.next_for_reserve()
     }
 
     /// Takes all waiting jobs.
     pub(super) fn take_waiting(&mut self) -> Vec<J> {
         self.new.drain(..).chain(self.sessions.drain(..)).collect()
+    }
+
+    fn restore_max_if_done(&mut self) {
+        if self.working == 0 && !self.has_waiting() {
+            self.max = self.configured;
+        }
     }
 
     fn next(&mut self) -> Option<J> {
@@ -182,10 +196,27 @@ mod tests {
     fn a_refused_thread_halves_the_budget_until_all_is_done() {
         let mut budget = ThreadBudget::new(None);
         (0..21).for_each(|job| assert_eq!(budget.admit(job, Session), Some(job)));
-        assert_eq!((budget.refused(20, Session), budget.max()), (Ok(()), 10));
+        budget.refused(20, Session);
+        assert_eq!(budget.max(), 10);
         assert_eq!((0..21).filter_map(|_| budget.finish()).collect::<Vec<_>>(), [20]);
         assert_eq!(budget.admit(0, New), Some(0));
         assert!(!budget.is_scarce() && budget.max() > 1_000_000);
-        assert_eq!(budget.refused(0, New), Err(0));
+    }
+
+    #[test]
+    fn the_reserve_takes_the_waiting_jobs_one_by_one_however_many_threads_are_blocked() {
+        for blocked in 0..6 {
+            let mut budget = budget();
+            (0..=blocked).for_each(|job| assert_eq!(budget.admit(job, Session), Some(job)));
+            assert_eq!(budget.next_for_reserve(), None);
+            budget.refused(blocked, Session);
+            assert_eq!(budget.next_for_reserve(), Some(blocked));
+            assert!(budget.is_scarce());
+            budget.postpone(9);
+            assert_eq!(budget.next_for_reserve(), None);
+            assert_eq!([budget.finish_on_reserve(), budget.finish_on_reserve()], [Some(9), None]);
+            (0..blocked).for_each(|_| assert_eq!(budget.finish(), None));
+            assert!(!budget.is_scarce() && budget.max() == 8);
+        }
     }
 }

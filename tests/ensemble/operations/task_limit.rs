@@ -28,7 +28,7 @@ const SESSION_MS: i32 = 600_000;
 /// The kernel counts the tasks of a user, and exempts root. So the member runs as a user that has no
 /// other process, and may still use root's files.
 fn as_own_user(test_number: u32) -> Vec<&'static str> {
-    let user = format!("--reuid={}", 40_000 + 4 * (std::process::id() % 5_000) + test_number);
+    let user = format!("--reuid={}", 40_000 + 5 * (std::process::id() % 5_000) + test_number);
     vec![
         "setpriv",
         user.leak(),
@@ -36,6 +36,12 @@ fn as_own_user(test_number: u32) -> Vec<&'static str> {
         "--inh-caps=+dac_override",
         "--ambient-caps=+dac_override",
     ]
+}
+
+fn limit_tasks(as_user: &[&str], pid: u32, tasks: usize) {
+    let mut lower = Command::new(as_user[0]);
+    lower.args(&as_user[1..]).args(["prlimit", &format!("--nproc={tasks}"), "--pid"]);
+    assert!(lower.arg(pid.to_string()).status().unwrap().success());
 }
 
 fn can_change_user() -> bool {
@@ -124,9 +130,7 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     let node = cluster.node(1);
     let mut clients: Vec<ZooKeeper> = (0..30).map(|_| node.client(SESSION_MS)).collect();
     write_and_read(&mut clients);
-    let mut lower = Command::new(as_user[0]);
-    lower.args(&as_user[1..]).args(["prlimit", "--nproc=1", "--pid"]);
-    assert!(lower.arg(node.pid().unwrap().to_string()).status().unwrap().success());
+    limit_tasks(&as_user, node.pid().unwrap(), 1);
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
     write_and_read(&mut clients);
     // No thread of the pool can start again.
@@ -148,6 +152,40 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     cluster.await_that("a TLS handshake", || {
         greet(secure_port.addr(), &certificates.key_store(), &certificates.trust_store()).ok()
     });
+}
+
+/// Connections that took their threads before the shortage, and send no more.
+#[test]
+fn stalled_clients_on_the_last_threads_keep_nobody_waiting() {
+    if !can_change_user() {
+        return;
+    }
+    let setup = ClusterSetup::new(&[Z])
+        .conf("nio.sessionlessCnxnTimeout=600000")
+        .conf(&format!("maxSessionTimeout={SESSION_MS}"));
+    let as_user = as_own_user(4);
+    for (in_request, silent) in [(1, 0), (0, 1), (1, 5)] {
+        let mut cluster = Cluster::prepare(&setup);
+        cluster.node_mut(1).wrapper = as_user.clone();
+        cluster.start_all();
+        let node = cluster.node(1);
+        let await_threads = |count: usize| {
+            cluster.await_that("only the stalled clients have threads", || {
+                let names = node.thread_names().into_iter();
+                (names.filter(|name| name.starts_with("Cnxn-")).count() == count).then_some(())
+            })
+        };
+        let mut clients = vec![node.client(SESSION_MS)];
+        let mut stalled = Vec::from_iter((0..in_request).map(|_| node.client(SESSION_MS)));
+        await_threads(0);
+        stalled.iter_mut().for_each(|it| it.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap());
+        let _silent = Vec::from_iter((0..silent).map(|_| TcpStream::connect(node.addr()).unwrap()));
+        await_threads(in_request + silent);
+        limit_tasks(&as_user, node.pid().unwrap(), 1);
+        write_and_read(&mut clients);
+        clients.push(node.client(SESSION_MS));
+        write_and_read(&mut clients);
+    }
 }
 
 /// The leader's 100 clients have their threads. Then other processes leave only `free` more.
@@ -173,9 +211,7 @@ fn check_shortage(test_number: u32, free: usize) {
     write_and_read(&mut clients);
     let used = leader.thread_names().len();
     assert!(used > 100);
-    let mut lower = Command::new(as_user[0]);
-    lower.args(&as_user[1..]).args(["prlimit", &format!("--nproc={}", used + free), "--pid"]);
-    assert!(lower.arg(leader.pid().unwrap().to_string()).status().unwrap().success());
+    limit_tasks(&as_user, leader.pid().unwrap(), used + free);
 
     assert_eq!(get(ports[2].addr(), "/commands/ruok").status, 200);
     cluster.spawn(1);
