@@ -138,20 +138,22 @@ fn greet(
     let timeout_ms =
         u64::try_from(slot.config().connections.sessionless_cnxn_timeout_ms).unwrap_or(0);
     let timeout = Duration::from_millis(timeout_ms.max(1));
+    // The time in the queue counts, so that stalled connections leave it quickly.
+    let mut since = accepted;
     if is_scarce {
-        // The time in the queue counts, so that silent connections leave it quickly.
-        slow_clients::await_first_packet(cnxn, permits, accepted, accepted + timeout)?;
+        slow_clients::await_first_packet(cnxn, permits, since, since + timeout)?;
     }
     if let Some(tls) = slot.tls().filter(|_| security != Security::Plain) {
         let outstanding = slot.cnxns().outstanding_handshakes();
         secure(tls, slot.metrics(), outstanding, &**server, cnxn, security, is_scarce)?;
+        since = Instant::now();
     }
-    let since = Instant::now();
+    let deadline = Instant::now() + timeout;
     let read_more = |frames: &mut FrameReader| {
         if is_scarce {
-            slow_clients::await_first_packet(cnxn, permits, since, since + timeout)?;
+            slow_clients::await_first_packet(cnxn, permits, since, deadline)?;
         }
-        fill_until(cnxn, frames, since + timeout)
+        fill_until(cnxn, frames, deadline)
     };
     while frames.buffered().len() < 4 {
         read_more(frames)?;

@@ -117,7 +117,7 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
         return;
     }
     let setup = ClusterSetup::new(&[Z])
-        .conf("idleConnectionParkMs=10m")
+        .conf("maxClientCnxns=0\nidleConnectionParkMs=10m")
         .conf("nio.sessionlessCnxnTimeout=600000")
         .conf(&format!("maxSessionTimeout={SESSION_MS}"));
     let (certificates, secure_port) = (Certificates::new("both"), Port::claim().unwrap());
@@ -143,8 +143,11 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     late.handshake(&new_session_request(SESSION_MS)).expect("an answer to a late first packet");
     // None of these may keep the only thread.
     let _silent = TcpStream::connect(node.addr()).unwrap();
-    let mut stalled_in_first_packet = TcpStream::connect(node.addr()).unwrap();
-    stalled_in_first_packet.write_all(&[0, 0, 0, 44, 0]).unwrap();
+    let _stalled_in_first_packet = [(); 100].map(|()| {
+        let mut socket = TcpStream::connect(node.addr()).unwrap();
+        socket.write_all(&[0, 0, 0, 44, 0]).unwrap();
+        socket
+    });
     let mut stalled = clients.pop().unwrap();
     stalled.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap();
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
