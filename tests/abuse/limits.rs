@@ -2,7 +2,6 @@
 
 use std::io::Write;
 use std::net::TcpStream;
-use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -12,6 +11,7 @@ use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
 use crate::support::certificates::Certificates;
+use crate::support::executable::write_script;
 use crate::support::server::{Target, TestServer};
 use crate::support::skip::skip_unless_required;
 use crate::support::{TIMEOUT, wait_until};
@@ -23,8 +23,7 @@ fn clients_leave_descriptors_for_logs_and_snapshots() {
     let limited = dir.path().join("zabkeeper");
     let script =
         format!("#!/bin/sh\nulimit -n 64\nexec \"{}\" \"$@\"\n", env!("CARGO_BIN_EXE_zabkeeper"));
-    std::fs::write(&limited, script).unwrap();
-    std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
+    write_script(&limited, &script);
     let setup = Setup::new(&["maxClientCnxns=0"], &["zookeeper.snapCount=100"]);
     let mut server = Server::start(&Implementation::Zabkeeper { binary: limited }, &setup).unwrap();
 
@@ -96,8 +95,7 @@ fn start_with_few_threads(more: &[&str]) -> Option<Server> {
     let dir = tempfile::tempdir().unwrap();
     let (limited, binary) = (dir.path().join("zabkeeper"), env!("CARGO_BIN_EXE_zabkeeper"));
     let script = format!("#!/bin/bash\nulimit -u 128\nexec {binary} \"$@\"\n");
-    std::fs::write(&limited, script).unwrap();
-    std::fs::set_permissions(&limited, std::fs::Permissions::from_mode(0o755)).unwrap();
+    write_script(&limited, &script);
     let conf = ["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok"];
     let conf = [&conf, more].concat();
     Some(

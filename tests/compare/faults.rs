@@ -10,6 +10,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::{Value, json};
 use zabkeeper::common::os::process::Process;
 
+use crate::executable::write_script;
 use crate::servers::java_of_the_port;
 use crate::skip::skip;
 
@@ -33,10 +34,7 @@ fn prepare_each_start(command: &mut Command, dir: &Path, line: &str) {
 for it; do case $it in */zoo.cfg) data=${{it%/zoo.cfg}}/data; {line};; esac; done
 exec "$REAL" "$@""#
     );
-    // A shell writes the script. Another test's child could inherit our descriptor, and cause ETXTBSY.
-    let write = r#"printf '%s\n' "$0" >server && chmod +x server"#;
-    let status = Command::new("sh").args(["-c", write, &script]).current_dir(dir).status();
-    assert!(status.unwrap().success());
+    write_script(&dir.join("server"), &script);
     command.arg("--right").arg(format!("zabkeeper:{}", dir.join("server").display()));
     command.env("REAL", env!("CARGO_BIN_EXE_zabkeeper")).env("TMPDIR", dir);
 }

@@ -7,6 +7,8 @@ mod certificates;
 mod data_dirs;
 mod document;
 mod engine;
+#[path = "../support/executable.rs"]
+mod executable;
 mod fault_proxy;
 mod fault_verdicts;
 mod faults;

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -15,6 +14,7 @@ use tempfile::TempDir;
 use zabkeeper::compare::protocol::deliberate::RULES;
 use zabkeeper::compare::story::{SHIPPED, parse};
 
+use crate::executable::write_script;
 use crate::servers::{java_of_the_port, last_release};
 
 /// 0.5.0 undoes what an operator does to its files.
@@ -221,8 +221,7 @@ fn a_release_without_a_hosts_file_plays_without_the_relay() {
     let folder = Folder::with("");
     let script = "#!/bin/sh\n[ $1 = version ] || exec \"${0%/*}/binary\" \"$@\"\n\
                   echo version 3.9.4-zabkeeper-0.1.0, built\n";
-    folder.write("old", script);
-    fs::set_permissions(folder.0.path().join("old"), fs::Permissions::from_mode(0o755)).unwrap();
+    write_script(&folder.0.path().join("old"), script);
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_zabkeeper"), folder.0.path().join("binary"))
         .unwrap();
     let text = folder.run("zxid-decides --recorded --right zabkeeper:./old", 0);

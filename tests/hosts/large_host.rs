@@ -1,12 +1,12 @@
 //! Memory and threads follow the work, also on the host that `preload.rs` simulates.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use zabkeeper::common::os::process::Process;
 use zabkeeper::compare::launch::{Implementation, Server, Setup};
 
+use crate::support::executable::write_script;
 use crate::support::outcome::Outcome;
 use crate::support::server::Target;
 use crate::support::skip::skip_on_platform;
@@ -33,9 +33,7 @@ fn an_empty_server_stays_small_with_128_processors_and_huge_pages() {
     assert_eq!(Outcome::of(nproc.env_clear().env("LD_PRELOAD", &library)).done(), "128\n");
 
     let Implementation::Zabkeeper { binary } = Target::Zabkeeper.implementation() else { panic!() };
-    fs::write(&launcher, format!("#!/bin/sh\nLD_PRELOAD={library:?} exec {binary:?} \"$@\"\n"))
-        .unwrap();
-    fs::set_permissions(&launcher, fs::Permissions::from_mode(0o755)).unwrap();
+    write_script(&launcher, &format!("#!/bin/sh\nLD_PRELOAD={library:?} exec {binary:?} \"$@\"\n"));
     let setup = Setup::new(&["maxClientCnxns=0", "maxSessionTimeout=120000"], &[]);
     let server = Server::start(&Implementation::Zabkeeper { binary: launcher }, &setup).unwrap();
     let process = Process::with_id(server.pid().unwrap());

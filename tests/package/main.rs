@@ -15,6 +15,8 @@ mod certificates;
 mod confluent;
 mod container;
 mod debian;
+#[path = "../support/executable.rs"]
+mod executable;
 #[path = "../support/guide.rs"]
 #[expect(dead_code, reason = "the commands run in a tree")]
 mod guide;

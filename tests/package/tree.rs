@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::Read;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -115,8 +115,7 @@ impl Tree {
 
     /// Writes a script that can be executed.
     pub fn write_script(&self, name: &str, script: &str) {
-        fs::write(self.path(name), script).unwrap();
-        fs::set_permissions(self.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+        crate::executable::write_script(&self.path(name), script);
     }
 
     /// Starts a server whose last words of the script replace the shell, and waits until it is ready. Failures

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
 use crate::Outcome;
+use crate::executable::write_script;
 
 /// `nobody`.
 const ANOTHER_USER: u32 = 65534;
@@ -28,7 +29,8 @@ impl Installation {
             fs::create_dir_all(folder).unwrap();
         }
         for script in scripts() {
-            fs::copy(&script, bin.join(script.file_name().unwrap())).unwrap();
+            let text = fs::read_to_string(&script).unwrap();
+            write_script(&bin.join(script.file_name().unwrap()), &text);
         }
         symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib"), bin.join("lib"))
             .unwrap();

@@ -2,13 +2,13 @@
 //! code. Two zabkeepers replace the servers, so no Java is needed.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
 use crate::Outcome;
+use crate::executable::write_script;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_zabkeeper");
 
@@ -37,8 +37,7 @@ impl Clone {
 
     fn tool(&self, name: &str, body: &str) -> PathBuf {
         let path = self.tools.join(name);
-        fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        write_script(&path, &format!("#!/bin/sh\n{body}\n"));
         path
     }
 

@@ -13,6 +13,8 @@ mod cluster;
 mod compare_with_java;
 mod containers;
 mod draw_faults;
+#[path = "../support/executable.rs"]
+mod executable;
 mod java_scripts;
 mod setup;
 mod shells;
@@ -22,7 +24,7 @@ mod soak;
 mod source_tree;
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -89,8 +91,7 @@ impl Operator {
     /// The script runs a stub. The directory's name has a blank in it, always.
     fn new() -> Operator {
         let operator = Operator::without_stand_in();
-        fs::write(&operator.binary, STAND_IN).unwrap();
-        fs::set_permissions(&operator.binary, fs::Permissions::from_mode(0o755)).unwrap();
+        executable::write_script(&operator.binary, STAND_IN);
         operator
     }
 

@@ -27,6 +27,7 @@ pub mod beans;
 pub mod both;
 pub mod browser;
 pub mod certificates;
+pub mod executable;
 pub mod guide;
 pub mod http;
 pub mod kerberos;

@@ -1,7 +1,7 @@
 //! `zabkeeper rehearse`. Beside the real Java server it must pass and harm nothing. For the failures,
 //! a script takes Java's place, and runs zabkeeper on data that the test has changed.
 
-use std::fs::{self, Permissions};
+use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -13,6 +13,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::compare::recording::proxy::RecordingProxy;
 use zabkeeper::proto::{Acl, CreateMode};
 
+use crate::support::executable::write_script;
 use crate::support::outcome::{Outcome, zabkeeper};
 use crate::support::server::{Setup, Target, TestServer, java_home};
 use crate::support::skip::skip;
@@ -59,8 +60,7 @@ impl Site {
     fn before_java(&self, commands: &str) {
         let site = self.server.dir().display();
         let script = format!("#!/bin/sh\nSITE='{site}'\n{commands}\nexec '{BINARY}' \"$@\"\n");
-        fs::write(self.path("java"), script).unwrap();
-        fs::set_permissions(self.path("java"), Permissions::from_mode(0o755)).unwrap();
+        write_script(&self.path("java"), &script);
     }
 
     fn command(&self, options: &str) -> Command {
