@@ -270,6 +270,27 @@ fn a_member_that_could_not_save_gets_its_data_from_the_others() {
     assert!(!shell(&cluster.node(1).version_dir(), "ls").contains("unsaved"));
 }
 
+/// A write needs only two members, so the kill may end the third before its early snapshot. If that
+/// one refuses to start, it is emptied while the others serve, as the manual says.
+fn kill_all_and_resync_the_unsaved(cluster: &mut Cluster) {
+    cluster.ids().for_each(|id| cluster.node(id).strike());
+    for id in cluster.ids() {
+        cluster.node_mut(id).await_end();
+    }
+    cluster.ids().for_each(|id| cluster.spawn(id));
+    let has_refused = |id: &usize| cluster.node(*id).log_tail(3).contains("zabkeeper doctor");
+    let refused = cluster.await_that("each member serves or has refused to start", || {
+        let (refused, others): (Vec<_>, Vec<_>) = cluster.ids().partition(has_refused);
+        others.iter().all(|id| cluster.node(*id).mode().is_some()).then_some(refused)
+    });
+    assert!(refused.len() <= 1, "no quorum had saved its data: {}", cluster.report());
+    for id in refused {
+        cluster.node_mut(id).await_end().unwrap();
+        shell(&cluster.node(id).data_dir(), "mv version-2 $(mktemp -u old.XXXXXX)");
+        cluster.start_node(id);
+    }
+}
+
 #[test]
 fn repeated_removals_under_load_lose_nothing() {
     check(ClusterSetup::new(&[Z; 3]).property("zookeeper.snapCount=200"), |cluster, load| {
@@ -278,7 +299,7 @@ fn repeated_removals_under_load_lose_nothing() {
                 on_all(cluster, &format!("{mistake} || true"));
                 load.await_progress(cluster, WRITES / 4);
             }
-            kill_all_and_start(cluster, Z);
+            kill_all_and_resync_the_unsaved(cluster);
             load.await_progress(cluster, WRITES / 4);
         }
     });
