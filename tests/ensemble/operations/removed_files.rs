@@ -278,12 +278,15 @@ fn kill_all_and_resync_the_unsaved(cluster: &mut Cluster) {
         cluster.node_mut(id).await_end();
     }
     cluster.ids().for_each(|id| cluster.spawn(id));
-    let has_refused = |id: &usize| cluster.node(*id).log_tail(3).contains("zabkeeper doctor");
+    let has_refused = |id: &usize| {
+        let end = cluster.node(*id).log_tail(3);
+        end.contains("this log was emptied") || end.contains("a log file was lost")
+    };
     let refused = cluster.await_that("each member serves or has refused to start", || {
         let (refused, others): (Vec<_>, Vec<_>) = cluster.ids().partition(has_refused);
+        assert!(refused.len() <= 1, "no quorum had saved its data: {}", cluster.report());
         others.iter().all(|id| cluster.node(*id).mode().is_some()).then_some(refused)
     });
-    assert!(refused.len() <= 1, "no quorum had saved its data: {}", cluster.report());
     for id in refused {
         cluster.node_mut(id).await_end().unwrap();
         shell(&cluster.node(id).data_dir(), "mv version-2 $(mktemp -u old.XXXXXX)");
