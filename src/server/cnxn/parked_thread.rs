@@ -152,13 +152,12 @@ fn spread(pool: &CnxnPool, parked: &ParkedCnxns, cnxn: ParkedCnxn, jobs: &mut Ve
     }
 }
 
-/// Gives the jobs to threads. Keeps the jobs for which the system has no thread: one is free again
-/// soon.
+/// Gives the jobs to the pool. They stay in `jobs` only if the pool has ended.
 fn give(pool: &Arc<CnxnPool>, jobs: &mut Vec<Job>) {
     let mut left = std::mem::take(jobs).into_iter();
     while let Some(job) = left.next() {
         if let Err((job, error)) = pool.give(job) {
-            log::debug!("Clients wait for a thread: {error}");
+            log::debug!("The connection pool has ended: {error}");
             jobs.push(job);
             jobs.extend(left);
             return;
