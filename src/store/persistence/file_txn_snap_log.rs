@@ -165,8 +165,8 @@ pub struct FileTxnSnapLog {
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
     loss: Option<Loss>,
-    /// Whether recovery fails at [`Loss::Unsaved`]. A member waits for a leader.
-    pub is_unsaved_fatal: bool,
+    /// If so, recovery fails at [`Loss::Unsaved`], where a member waits for a leader.
+    pub is_standalone: bool,
 }
 
 impl FileTxnSnapLog {
@@ -205,7 +205,7 @@ impl FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
             loss: None,
-            is_unsaved_fatal: true,
+            is_standalone: true,
             disk,
             log_dir,
             snap_dir,
@@ -345,7 +345,7 @@ impl FileTxnSnapLog {
         let reached = logged.max(history.base());
         self.loss = history.loss(logged);
         match self.loss.clone() {
-            Some(loss @ Loss::Unsaved(_)) if self.is_unsaved_fatal => {
+            Some(loss @ Loss::Unsaved(_)) if self.is_standalone => {
                 return Err(PersistenceError::Unsaved(loss.to_string()));
             }
             Some(Loss::UnreadableSnapshot(ZxidFile { zxid, path })) => {
@@ -464,8 +464,11 @@ impl FileTxnSnapLog {
         let start = Instant::now();
         let mut before_epochs = BTreeMap::new();
         let mut highest = target.last_processed_zxid();
-        let mut entries =
-            TxnLogIterator::among(&self.disk, logs, highest.next()).with_index(self.log_index());
+        // A member applies what a quorum has synced, so its snapshot may be ahead of its own log.
+        let is_tree_synced = self.is_standalone && self.options.log.force_sync;
+        let mut entries = TxnLogIterator::among(&self.disk, logs, highest.next())
+            .with_index(self.log_index())
+            .with_synced_before(if is_tree_synced { highest.next() } else { Zxid::NONE });
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
             gaps.follow(highest, zxid, tail);

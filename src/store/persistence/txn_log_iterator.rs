@@ -38,6 +38,7 @@ pub struct TornTail {
 pub struct TxnLogIterator {
     disk: Arc<dyn Disk>,
     from: Zxid,
+    synced_before: Zxid,
     files: VecDeque<ZxidFile>,
     reader: Option<LogReader>,
     torn_tails: Vec<TornTail>,
@@ -78,12 +79,17 @@ impl TxnLogIterator {
         index: &LogIndex,
     ) -> Result<TxnLogIterator, PersistenceError> {
         let entries = TxnLogIterator::new(disk, dir, zxid)?.with_index(index);
-        Ok(TxnLogIterator { from: Zxid(0), ..entries })
+        Ok(TxnLogIterator { from: Zxid(0), synced_before: Zxid::NONE, ..entries })
     }
 
     /// Skips as much of the first file as `index` allows. Damage in that part goes unnoticed.
     pub(super) fn with_index(self, index: &LogIndex) -> TxnLogIterator {
         TxnLogIterator { index: Some(index.clone()), ..self }
+    }
+
+    /// No crash has torn a transaction before `zxid`. By default that is the first one wanted.
+    pub(super) fn with_synced_before(self, zxid: Zxid) -> TxnLogIterator {
+        TxnLogIterator { synced_before: zxid, ..self }
     }
 
     /// All transactions of one log, whatever its name.
@@ -103,6 +109,7 @@ impl TxnLogIterator {
         TxnLogIterator {
             disk: Arc::clone(disk),
             from,
+            synced_before: from,
             files,
             reader: None,
             torn_tails: Vec::new(),
@@ -184,6 +191,7 @@ impl TxnLogIterator {
                     let is_newest = self.files.is_empty();
                     let disk = self.disk.as_ref();
                     let mut reader = LogReader::open(disk, file, self.from, is_newest)?;
+                    reader.synced_before = self.synced_before;
                     if let Some(index) = &self.index {
                         reader.skip_towards(self.wanted, index)?;
                     }

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use zabkeeper::proto::Zxid;
+
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
     assert_children, create_children, kill_all_and_start, read, shell, start_with_leader_3,
@@ -80,6 +82,37 @@ fn followers_with_emptied_logs_refuse_to_start_and_name_the_repair() {
         assert_eq!(shell(&dir, "ls && rm log.*"), files);
     }
     check_wait_for_3(&mut cluster);
+}
+
+/// A member applies what a quorum has synced, so its snapshot may be ahead of its own log. A power
+/// failure then leaves the last batch without a sector, and without the sync mark at its end.
+#[test]
+fn a_member_starts_with_a_torn_batch_that_its_snapshot_has() {
+    const TEAR: &str = "rm $(ls log.* | tail -n +2) && truncate -s 4096 log.* && \
+                        dd if=/dev/zero of=$(ls log.*) bs=512 seek=3 count=1 conv=notrunc";
+    for (member, others) in [(J, Z), (Z, Z), (Z, J)] {
+        let setup = ClusterSetup::new(&[member, others, others]).log_elsewhere();
+        let setup = setup.property("zookeeper.snapCount=200");
+        if !setup.is_possible() {
+            continue;
+        }
+        let mut cluster = Cluster::prepare(&setup);
+        start_with_leader_3(&mut cluster);
+        let mut client = cluster.node(3).session();
+        create_children(&mut client, "/kept", 450);
+        cluster.await_that("a snapshot after the torn transactions", || {
+            client.set("/kept", None, -1).unwrap();
+            let names = shell(&cluster.node(1).version_dir(), "ls");
+            let mut zxids =
+                names.lines().filter_map(|name| Zxid::from_hex(name.strip_prefix("snapshot.")?));
+            zxids.any(|zxid| zxid.counter() > 100).then_some(())
+        });
+        cluster.node_mut(1).kill();
+        shell(&cluster.node(1).txn_log_dir(), TEAR);
+        cluster.start_node(1);
+        assert_eq!(cluster.node(1).log().contains(WARNING), member == Z);
+        assert_children(&cluster, "/kept", 450);
+    }
 }
 
 #[test]

@@ -152,6 +152,31 @@ fn a_lost_end_of_the_log_is_noticed_by_the_name_of_a_broken_snapshot() {
 }
 
 #[test]
+fn a_snapshot_shows_only_for_a_standalone_server_that_a_lost_sector_was_synced() {
+    for (is_standalone, force_sync) in [(true, true), (true, false), (false, true)] {
+        let disk = SimDisk::default();
+        let mut store = open(&disk);
+        restore(&mut store).unwrap();
+        append(&mut store, 1..=100);
+        save(&store, 100);
+        let path = Path::new("/data/version-2/log.1");
+        let mut without_mark = disk.read(path).unwrap()[..2048].to_vec();
+        without_mark[512..1024].fill(0);
+        disk.put(path, &without_mark);
+        let mut options = SnapLogOptions::default();
+        options.log.force_sync = force_sync;
+        let mut store = open_with(&disk, options);
+        store.is_standalone = is_standalone;
+        let restored = restore(&mut store).map(|(tree, _)| tree.last);
+        if is_standalone && force_sync {
+            assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
+        } else {
+            assert_eq!((restored.unwrap(), store.loss()), (100, Some(&Loss::NoLog(Zxid(100)))));
+        }
+    }
+}
+
+#[test]
 fn a_new_epoch_is_no_gap() {
     let disk = small_database();
     let mut store = open(&disk);

@@ -157,7 +157,7 @@ impl LogReader {
         if is_batch_complete || !self.is_newest {
             return Ok(LogEnd::Torn);
         }
-        if self.next_zxid() < self.from {
+        if self.next_zxid() < self.synced_before {
             return Ok(LogEnd::Damaged(
                 "a sector is missing, and a snapshot shows that the transaction was committed",
             ));

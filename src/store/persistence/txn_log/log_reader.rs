@@ -49,6 +49,8 @@ pub(crate) struct LogReader {
     pub(crate) is_torn: bool,
     /// The caller does not want records before this zxid.
     pub(crate) from: Zxid,
+    /// The caller knows that the records before this zxid were synced.
+    pub(crate) synced_before: Zxid,
     /// The zxid in the file's name: no record has a lower one.
     pub(crate) first_zxid: Zxid,
     /// Whether this is the newest file.
@@ -81,6 +83,7 @@ impl LogReader {
             last_zxid: Zxid::NONE,
             is_torn: false,
             from,
+            synced_before: Zxid::NONE,
             first_zxid,
             is_newest,
             indexed_offset: 0,
