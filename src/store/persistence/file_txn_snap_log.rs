@@ -165,7 +165,7 @@ pub struct FileTxnSnapLog {
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
     loss: Option<Loss>,
-    /// If so, recovery fails at [`Loss::Unsaved`], where a member waits for a leader.
+    /// Whether no leader can supply what the files lack, and the tree never gets ahead of the log.
     pub is_standalone: bool,
 }
 
@@ -464,11 +464,9 @@ impl FileTxnSnapLog {
         let start = Instant::now();
         let mut before_epochs = BTreeMap::new();
         let mut highest = target.last_processed_zxid();
-        // A member applies what a quorum has synced, so its snapshot may be ahead of its own log.
-        let is_tree_synced = self.is_standalone && self.options.log.force_sync;
         let mut entries = TxnLogIterator::among(&self.disk, logs, highest.next())
             .with_index(self.log_index())
-            .with_synced_before(if is_tree_synced { highest.next() } else { Zxid::NONE });
+            .with_synced_before(self.synced_before(highest));
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
             gaps.follow(highest, zxid, tail);
@@ -505,6 +503,16 @@ impl FileTxnSnapLog {
             report.txns_load_time.as_millis()
         );
         Ok(Replay { entries, highest, before_epochs })
+    }
+
+    /// How far a tree with this last zxid shows that no power failure has torn the log. A member
+    /// applies what a quorum has synced, so its snapshot may be ahead of its own log.
+    fn synced_before(&self, applied: Zxid) -> Zxid {
+        // The log is synced before an epoch begins, and no power has failed since this process recovered.
+        let is_synced = applied.counter() == 0
+            || self.is_recovered
+            || (self.is_standalone && self.options.log.force_sync);
+        if is_synced { applied.next() } else { Zxid::NONE }
     }
 
     fn prepare_appends(

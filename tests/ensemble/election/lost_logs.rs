@@ -88,7 +88,7 @@ fn followers_with_emptied_logs_refuse_to_start_and_name_the_repair() {
 /// failure then leaves the last batch without a sector, and without the sync mark at its end.
 #[test]
 fn a_member_starts_with_a_torn_batch_that_its_snapshot_has() {
-    const TEAR: &str = "rm $(ls log.* | tail -n +2) && truncate -s 4096 log.* && \
+    const TEAR: &str = "rm -f $(ls log.* | tail -n +2) && truncate -s 8192 log.* && \
                         dd if=/dev/zero of=$(ls log.*) bs=512 seek=3 count=1 conv=notrunc";
     for (member, others) in [(J, Z), (Z, Z), (Z, J)] {
         let setup = ClusterSetup::new(&[member, others, others]).log_elsewhere();

@@ -151,29 +151,51 @@ fn a_lost_end_of_the_log_is_noticed_by_the_name_of_a_broken_snapshot() {
     assert_eq!(zxids(&disk).unwrap(), all());
 }
 
+/// A log of 100 transactions, of which a sector and the end with the mark are lost.
+fn database_with_a_lost_sector(snapshot: i64) -> (SimDisk, FileTxnSnapLog) {
+    let disk = SimDisk::default();
+    let mut store = open(&disk);
+    restore(&mut store).unwrap();
+    append(&mut store, 1..=100);
+    let tree = FakeTree::with(1..=100);
+    store.save(Zxid(snapshot), &Sessions::new(), &mut FakeSource::new(&tree)).unwrap();
+    store.close().unwrap();
+    let path = Path::new("/data/version-2/log.1");
+    let mut log = disk.read(path).unwrap();
+    log[512..1024].fill(0);
+    log[2048..].fill(0);
+    disk.put(path, &log);
+    (disk, store)
+}
+
 #[test]
-fn a_snapshot_shows_only_for_a_standalone_server_that_a_lost_sector_was_synced() {
-    for (is_standalone, force_sync) in [(true, true), (true, false), (false, true)] {
-        let disk = SimDisk::default();
-        let mut store = open(&disk);
-        restore(&mut store).unwrap();
-        append(&mut store, 1..=100);
-        save(&store, 100);
-        let path = Path::new("/data/version-2/log.1");
-        let mut without_mark = disk.read(path).unwrap()[..2048].to_vec();
-        without_mark[512..1024].fill(0);
-        disk.put(path, &without_mark);
+fn a_lost_sector_is_torn_if_the_snapshot_may_be_ahead_of_the_log() {
+    for (is_standalone, force_sync, snapshot, is_torn) in [
+        (true, true, 100, false),
+        (true, false, 100, true),
+        (false, true, 100, true),
+        (false, true, 2 << 32, false),
+    ] {
+        let (disk, _) = database_with_a_lost_sector(snapshot);
         let mut options = SnapLogOptions::default();
         options.log.force_sync = force_sync;
         let mut store = open_with(&disk, options);
         store.is_standalone = is_standalone;
         let restored = restore(&mut store).map(|(tree, _)| tree.last);
-        if is_standalone && force_sync {
-            assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
-        } else {
+        if is_torn {
             assert_eq!((restored.unwrap(), store.loss()), (100, Some(&Loss::NoLog(Zxid(100)))));
+        } else {
+            assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
         }
     }
+}
+
+#[test]
+fn a_sector_that_a_running_member_loses_is_damage() {
+    let (_, mut store) = database_with_a_lost_sector(100);
+    store.is_standalone = false;
+    let restored = restore(&mut store).map(|(tree, _)| tree.last);
+    assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
 }
 
 #[test]
