@@ -298,10 +298,14 @@ fn kill_all_and_resync_the_unsaved(cluster: &mut Cluster) {
 fn repeated_removals_under_load_lose_nothing() {
     check(ClusterSetup::new(&[Z; 3]).property("zookeeper.snapCount=200"), |cluster, load| {
         for mistake in &MISTAKES[..2] {
+            // A member that lags may have no new log yet.
+            let line = format!("if ls version-2/log.*; then {mistake}; fi");
+            let mut damaged = String::new();
             for _ in 0..3 {
-                on_all(cluster, &format!("{mistake} || true"));
+                damaged.extend(cluster.ids().map(|id| shell(&cluster.node(id).data_dir(), &line)));
                 load.await_progress(cluster, WRITES / 4);
             }
+            assert!(damaged.contains("log."), "no member had a log");
             kill_all_and_resync_the_unsaved(cluster);
             load.await_progress(cluster, WRITES / 4);
         }
