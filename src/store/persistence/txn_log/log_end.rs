@@ -159,7 +159,7 @@ impl LogReader {
         }
         if self.next_zxid() < self.synced_before {
             return Ok(LogEnd::Damaged(
-                "a sector is missing, and a snapshot shows that the transaction was committed",
+                "a sector is missing, and a snapshot shows that the transaction was synced",
             ));
         }
         let floor = self.offset;
