@@ -133,6 +133,14 @@ impl ServerDirectories {
         Ok(ServerDirectories { refusal: Some(refusal), ..ServerDirectories::new(config, role) })
     }
 
+    /// Whether another server votes. A member without a configuration is taken to be one of several.
+    pub(super) fn has_other_voters(&self) -> bool {
+        match &self.configured {
+            Some((_, membership)) => membership.has_other_voters(),
+            None => self.role != Role::Standalone,
+        }
+    }
+
     /// The directory of the snapshots and epochs.
     pub(super) fn snap_dir(&self) -> PathBuf {
         self.config.data_dir.join(VERSION_DIR)

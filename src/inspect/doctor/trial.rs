@@ -177,7 +177,8 @@ impl Trial {
         let config = &place.config;
         let restored = FileTxnSnapLog::new(files, &config.data_log_dir, &config.data_dir, options)
             .and_then(|mut files| {
-                files.is_standalone = place.role == Role::Standalone;
+                files.is_unsaved_fatal = place.role == Role::Standalone;
+                files.has_other_voters = place.has_other_voters();
                 let mut listen = |txn: ReplayedTxn<'_>| reached = reached.max(txn.zxid);
                 let restored = match place.why_no_tree {
                     None => RestoredTree::read(&mut files, config, &mut listen),

@@ -106,7 +106,8 @@ impl QuorumDatabase {
         metrics: &Arc<ServerMetrics>,
         membership: &CurrentMembership,
     ) -> Result<QuorumDatabase, PersistenceError> {
-        snap_log.is_standalone = false;
+        snap_log.is_unsaved_fatal = false;
+        snap_log.has_other_voters = membership.load().has_other_voters();
         let mut committed = CommittedLog::new(commit_log_count(config));
         let (mut tree, sessions) = load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed)?;
         refresh_config_node(&mut tree, &membership.load(), config, metrics);

@@ -214,6 +214,11 @@ impl Membership {
     pub fn voters(&self) -> BTreeSet<ServerId> {
         self.configurations().iter().flat_map(|one| one.voting_members().keys().copied()).collect()
     }
+
+    /// Whether another server has a vote in the active configuration.
+    pub fn has_other_voters(&self) -> bool {
+        self.committed().voting_members().keys().any(|sid| *sid != self.my_id())
+    }
 }
 
 #[cfg(test)]

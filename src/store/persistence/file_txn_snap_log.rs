@@ -165,8 +165,10 @@ pub struct FileTxnSnapLog {
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
     loss: Option<Loss>,
-    /// Whether no leader can supply what the files lack, and the tree never gets ahead of the log.
-    pub is_standalone: bool,
+    /// Whether recovery fails at [`Loss::Unsaved`]. A member waits for a leader.
+    pub is_unsaved_fatal: bool,
+    /// Whether other servers vote, so that the tree may get ahead of this server's log.
+    pub has_other_voters: bool,
 }
 
 impl FileTxnSnapLog {
@@ -205,7 +207,8 @@ impl FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
             loss: None,
-            is_standalone: true,
+            is_unsaved_fatal: true,
+            has_other_voters: false,
             disk,
             log_dir,
             snap_dir,
@@ -345,7 +348,7 @@ impl FileTxnSnapLog {
         let reached = logged.max(history.base());
         self.loss = history.loss(logged);
         match self.loss.clone() {
-            Some(loss @ Loss::Unsaved(_)) if self.is_standalone => {
+            Some(loss @ Loss::Unsaved(_)) if self.is_unsaved_fatal => {
                 return Err(PersistenceError::Unsaved(loss.to_string()));
             }
             Some(Loss::UnreadableSnapshot(ZxidFile { zxid, path })) => {
@@ -511,7 +514,7 @@ impl FileTxnSnapLog {
         // The log is synced before an epoch begins, and no power has failed since this process recovered.
         let is_synced = applied.counter() == 0
             || self.is_recovered
-            || (self.is_standalone && self.options.log.force_sync);
+            || (!self.has_other_voters && self.options.log.force_sync);
         if is_synced { applied.next() } else { Zxid::NONE }
     }
 

@@ -8,6 +8,7 @@ use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
     assert_children, create_children, kill_all_and_start, read, shell, start_with_leader_3,
 };
+use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
 const WARNING: &str = "has no transaction log";
@@ -84,35 +85,62 @@ fn followers_with_emptied_logs_refuse_to_start_and_name_the_repair() {
     check_wait_for_3(&mut cluster);
 }
 
+/// Writes `/kept` and kills member 1. Its log then lacks a sector that its snapshot has, and the sync mark.
+fn start_and_lose_a_sector(voters: &[Target]) -> Option<Cluster> {
+    const DAMAGE: &str = "rm -f $(ls log.* | tail -n +2) && truncate -s 8192 log.* && \
+                          dd if=/dev/zero of=$(ls log.*) bs=512 seek=3 count=1 conv=notrunc";
+    let setup = ClusterSetup::new(voters).log_elsewhere().conf("standaloneEnabled=false");
+    let setup = setup.property("zookeeper.snapCount=200");
+    let mut cluster = setup.is_possible().then(|| Cluster::prepare(&setup))?;
+    if voters.len() == 1 {
+        cluster.start_all();
+    } else {
+        start_with_leader_3(&mut cluster);
+    }
+    let mut client = cluster.node(voters.len()).session();
+    create_children(&mut client, "/kept", 450);
+    cluster.await_that("a whole snapshot after the lost sector", || {
+        client.set("/kept", None, -1).unwrap();
+        let names = shell(&cluster.node(1).version_dir(), "ls");
+        let zxids =
+            names.lines().filter_map(|name| Zxid::from_hex(name.strip_prefix("snapshot.")?));
+        // Java may still be writing the newest one.
+        (zxids.filter(|zxid| zxid.counter() > 100).count() > 1).then_some(())
+    });
+    cluster.node_mut(1).kill();
+    shell(&cluster.node(1).txn_log_dir(), DAMAGE);
+    Some(cluster)
+}
+
 /// A member applies what a quorum has synced, so its snapshot may be ahead of its own log. A power
 /// failure then leaves the last batch without a sector, and without the sync mark at its end.
 #[test]
 fn a_member_starts_with_a_torn_batch_that_its_snapshot_has() {
-    const TEAR: &str = "rm -f $(ls log.* | tail -n +2) && truncate -s 8192 log.* && \
-                        dd if=/dev/zero of=$(ls log.*) bs=512 seek=3 count=1 conv=notrunc";
     for (member, others) in [(J, Z), (Z, Z), (Z, J)] {
-        let setup = ClusterSetup::new(&[member, others, others]).log_elsewhere();
-        let setup = setup.property("zookeeper.snapCount=200");
-        if !setup.is_possible() {
+        let Some(mut cluster) = start_and_lose_a_sector(&[member, others, others]) else {
             continue;
-        }
-        let mut cluster = Cluster::prepare(&setup);
-        start_with_leader_3(&mut cluster);
-        let mut client = cluster.node(3).session();
-        create_children(&mut client, "/kept", 450);
-        cluster.await_that("a snapshot after the torn transactions", || {
-            client.set("/kept", None, -1).unwrap();
-            let names = shell(&cluster.node(1).version_dir(), "ls");
-            let mut zxids =
-                names.lines().filter_map(|name| Zxid::from_hex(name.strip_prefix("snapshot.")?));
-            zxids.any(|zxid| zxid.counter() > 100).then_some(())
-        });
-        cluster.node_mut(1).kill();
-        shell(&cluster.node(1).txn_log_dir(), TEAR);
+        };
         cluster.start_node(1);
         assert_eq!(cluster.node(1).log().contains(WARNING), member == Z);
         assert_children(&cluster, "/kept", 450);
     }
+}
+
+/// Its snapshot is never ahead of its log, and no other member has the records after the sector.
+#[test]
+fn the_only_voter_refuses_to_start_with_a_lost_sector_that_its_snapshot_has() {
+    const DAMAGED: &str = "a snapshot shows that the transaction was synced";
+    let mut cluster = start_and_lose_a_sector(&[Z]).unwrap();
+    let checksums = shell(&cluster.node(1).txn_log_dir(), "cksum log.*");
+    let doctor = zabkeeper(&format!("doctor {}", cluster.node(1).conf_path().display()));
+    cluster.spawn(1);
+    cluster.await_that("a refusal", || {
+        assert_eq!(cluster.node(1).mode(), None, "{}", cluster.report());
+        cluster.node(1).log().contains(DAMAGED).then_some(())
+    });
+    assert!(!cluster.node_mut(1).await_end().unwrap().success());
+    assert_eq!(shell(&cluster.node(1).txn_log_dir(), "cksum log.*"), checksums);
+    assert!(doctor.out.contains(DAMAGED), "{}", doctor.out);
 }
 
 #[test]

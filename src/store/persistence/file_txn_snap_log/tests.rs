@@ -170,17 +170,17 @@ fn database_with_a_lost_sector(snapshot: i64) -> (SimDisk, FileTxnSnapLog) {
 
 #[test]
 fn a_lost_sector_is_torn_if_the_snapshot_may_be_ahead_of_the_log() {
-    for (is_standalone, force_sync, snapshot, is_torn) in [
-        (true, true, 100, false),
-        (true, false, 100, true),
-        (false, true, 100, true),
-        (false, true, 2 << 32, false),
+    for (has_other_voters, force_sync, snapshot, is_torn) in [
+        (false, true, 100, false),
+        (false, false, 100, true),
+        (true, true, 100, true),
+        (true, true, 2 << 32, false),
     ] {
         let (disk, _) = database_with_a_lost_sector(snapshot);
         let mut options = SnapLogOptions::default();
         options.log.force_sync = force_sync;
         let mut store = open_with(&disk, options);
-        store.is_standalone = is_standalone;
+        store.has_other_voters = has_other_voters;
         let restored = restore(&mut store).map(|(tree, _)| tree.last);
         if is_torn {
             assert_eq!((restored.unwrap(), store.loss()), (100, Some(&Loss::NoLog(Zxid(100)))));
@@ -193,7 +193,7 @@ fn a_lost_sector_is_torn_if_the_snapshot_may_be_ahead_of_the_log() {
 #[test]
 fn a_sector_that_a_running_member_loses_is_damage() {
     let (_, mut store) = database_with_a_lost_sector(100);
-    store.is_standalone = false;
+    store.has_other_voters = true;
     let restored = restore(&mut store).map(|(tree, _)| tree.last);
     assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
 }
