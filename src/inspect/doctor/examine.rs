@@ -477,8 +477,8 @@ fn check_changes(trial: &Trial, verdict: &mut Verdict) {
                 Kind::TornEnd,
                 format!(
                     "{}: the last transactions are torn, and the start cuts them off at offset {bytes}. A \
-                     crash does that to transactions that were never acknowledged. If somebody has \
-                     shortened the file, acknowledged ones are missing too",
+                     crash does that to transactions that this server has not acknowledged. If somebody \
+                     has shortened the file, acknowledged ones are missing too",
                     path.display()
                 ),
             ),

@@ -511,10 +511,11 @@ impl FileTxnSnapLog {
     /// How far a tree with this last zxid shows that no power failure has torn the log. A member
     /// applies what a quorum has synced, so its snapshot may be ahead of its own log.
     fn synced_before(&self, applied: Zxid) -> Zxid {
-        // The log is synced before an epoch begins, and no power has failed since this process recovered.
-        let is_synced = applied.counter() == 0
-            || self.is_recovered
-            || (!self.has_other_voters && self.options.log.force_sync);
+        // The log is synced before an epoch begins.
+        let is_epoch_start = applied.counter() == 0;
+        let applies_only_synced = !self.has_other_voters && self.options.log.force_sync;
+        // No power has failed since this process recovered.
+        let is_synced = is_epoch_start || applies_only_synced || self.is_recovered;
         if is_synced { applied.next() } else { Zxid::NONE }
     }
 
@@ -588,7 +589,7 @@ impl FileTxnSnapLog {
                 self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
             } else {
                 log::warn!(
-                    "Cutting {} at offset {}, {}: the next transactions are torn. A crash does that to transactions that were never acknowledged. If somebody has shortened the file, acknowledged ones are missing too",
+                    "Cutting {} at offset {}, {}: the next transactions are torn. A crash does that to transactions that this server has not acknowledged. If somebody has shortened the file, acknowledged ones are missing too",
                     tail.path.display(),
                     tail.offset,
                     describe_position(tail.last_zxid)
