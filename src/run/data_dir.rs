@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::start_failure::{StartFailure, with_doctor};
+use super::start_failure::{StartFailure, quoted_dirs, with_doctor};
 use crate::common::config::{PurgeSettings, ServerConfig};
 use crate::common::os::exit_code::ExitCode;
 use crate::persistence::disk::Disk;
@@ -20,7 +20,7 @@ pub(super) fn open_data_dir(
     FileTxnSnapLog::new(disk, &config.data_log_dir, &config.data_dir, options).map_err(|error| {
         let reason = match error {
             PersistenceError::Datadir(reason) => reason,
-            error => with_doctor(error, config),
+            error => with_doctor(error, &quoted_dirs(config)),
         };
         let text = format!("Unable to access datadir, exiting abnormally: {reason}");
         (ExitCode::UnableToAccessDatadir, text)

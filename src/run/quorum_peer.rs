@@ -10,10 +10,11 @@ use std::time::Duration;
 use super::quorum_roles::QuorumRoles;
 use super::server_process::{ServerProcess, Serving};
 use super::start_failure::{
-    StartFailure, persistence_failure, tls_failure, unexpected, with_doctor,
+    StartFailure, persistence_failure, quoted_dirs, tls_failure, unexpected, with_doctor,
 };
 use crate::common::config::QuorumSettings;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::text::shell::quote;
 use crate::common::thread::OwnedThread;
 use crate::persistence::FileTxnSnapLog;
 use crate::quorum::auth::QuorumAuth;
@@ -42,7 +43,7 @@ pub(super) fn start(
     let security = initialize(process, &settings)?;
     start_server_cnxn_factory(process, ports, &membership)?;
     start_admin_server(process);
-    let (database, epochs) = load_database(process, snap_log, &membership)?;
+    let (database, epochs) = load_database(process, snap_log, &settings, &membership)?;
     let peer = new_quorum_peer(process, settings, membership, security, &database, epochs)?;
     check_my_id(&peer)?;
     show_member(process, &peer);
@@ -97,15 +98,21 @@ fn start_admin_server(process: &mut ServerProcess) {
 fn load_database(
     process: &ServerProcess,
     snap_log: FileTxnSnapLog,
+    settings: &QuorumSettings,
     membership: &CurrentMembership,
 ) -> Result<(QuorumDatabase, EpochFiles), StartFailure> {
     let config = &process.config;
+    // The directories do not tell the doctor that no other server votes.
+    let doctor_argument = match membership.load().has_other_voters() {
+        true => quoted_dirs(config),
+        false => quote(&settings.config_file),
+    };
     let database = QuorumDatabase::load(snap_log, config, &process.metrics, membership)
         .inspect_err(|error| log::error!("Unable to load database on disk: {error}"))
-        .map_err(|error| persistence_failure(error, config))?;
+        .map_err(|error| persistence_failure(error, &doctor_argument))?;
     process.admin.process.current_server.remember_root_acl(&database.db);
     let epochs = load_epochs(&database.snap_log, database.last_logged_zxid())
-        .map_err(|error| unexpected(with_doctor(error, config)))?;
+        .map_err(|error| unexpected(with_doctor(error, &doctor_argument)))?;
     Ok((database, epochs))
 }
 

@@ -24,20 +24,25 @@ pub(super) fn admin_failure(error: impl Display) -> StartFailure {
 }
 
 /// The text and the code if the data directory cannot be used. Names the tool that knows the repairs.
-pub(super) fn persistence_failure(error: PersistenceError, config: &ServerConfig) -> StartFailure {
+pub(super) fn persistence_failure(error: PersistenceError, doctor_argument: &str) -> StartFailure {
     match error {
         PersistenceError::Datadir(_) => (ExitCode::UnableToAccessDatadir, error.to_string()),
-        error => unexpected(with_doctor(error, config)),
+        error => unexpected(with_doctor(error, doctor_argument)),
     }
 }
 
 /// Adds the tool that says what is damaged, and how to repair it.
-pub(super) fn with_doctor(error: impl Display, config: &ServerConfig) -> String {
+pub(super) fn with_doctor(error: impl Display, argument: &str) -> String {
+    format!("{error}. To see all damage and the right repair, run: zabkeeper doctor {argument}")
+}
+
+/// The server's directories as the doctor's argument.
+pub(super) fn quoted_dirs(config: &ServerConfig) -> String {
     let mut dirs = quote(&config.data_dir);
     if config.data_log_dir != config.data_dir {
         dirs = format!("{dirs}:{}", quote(&config.data_log_dir));
     }
-    format!("{error}. To see all damage and the right repair, run: zabkeeper doctor {dirs}")
+    dirs
 }
 
 /// The text and the code for wrong settings of TLS. Java starts, and fails at each connection.

@@ -9,7 +9,9 @@ use super::server_process::{
     start_metrics_provider,
 };
 use super::service::MainThread;
-use super::start_failure::{StartFailure, admin_failure, persistence_failure, unexpected};
+use super::start_failure::{
+    StartFailure, admin_failure, persistence_failure, quoted_dirs, unexpected,
+};
 use crate::common::os::exit_code::ExitCode;
 use crate::persistence::FileTxnSnapLog;
 use crate::server::cnxn::accept_thread::ClientListener;
@@ -65,7 +67,7 @@ fn startup(
         &process.listener,
     );
     let server = started.map_err(|error| match error {
-        StartError::Persistence(error) => persistence_failure(error, &process.config),
+        StartError::Persistence(error) => persistence_failure(error, &quoted_dirs(&process.config)),
         StartError::Io(error) => unexpected(error),
     })?;
     view.data_is_loaded();

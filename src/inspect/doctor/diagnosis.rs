@@ -52,10 +52,10 @@ impl Diagnosis {
         });
         #[expect(clippy::indexing_slicing, reason = "the comparison has an entry for each server")]
         let judge = |(index, server): (usize, Server)| {
-            let (others, compared) = match (&ensemble, server.place.role) {
-                (Some(all), _) => (all.others[index].clone(), all.findings[index].clone()),
-                (None, Role::Standalone) => (Others::None, Vec::new()),
-                (None, Role::Voter | Role::Observer) => (Others::Unknown, Vec::new()),
+            let (others, compared) = match &ensemble {
+                Some(all) => (all.others[index].clone(), all.findings[index].clone()),
+                None if server.place.has_other_voters() => (Others::Unknown, Vec::new()),
+                None => (Others::None, Vec::new()),
             };
             let is_undecided = ensemble.as_ref().is_some_and(|all| all.undecided.contains(&index));
             let mut verdict = examine(&server, &others, compared, is_undecided);

@@ -132,15 +132,17 @@ fn the_only_voter_refuses_to_start_with_a_lost_sector_that_its_snapshot_has() {
     const DAMAGED: &str = "a snapshot shows that the transaction was synced";
     let mut cluster = start_and_lose_a_sector(&[Z]).unwrap();
     let checksums = shell(&cluster.node(1).txn_log_dir(), "cksum log.*");
-    let doctor = zabkeeper(&format!("doctor {}", cluster.node(1).conf_path().display()));
     cluster.spawn(1);
     cluster.await_that("a refusal", || {
         assert_eq!(cluster.node(1).mode(), None, "{}", cluster.report());
         cluster.node(1).log().contains(DAMAGED).then_some(())
     });
     assert!(!cluster.node_mut(1).await_end().unwrap().success());
+    let log = cluster.node(1).log();
+    let hint = log.lines().find_map(|line| line.split_once("run: zabkeeper ")).unwrap().1;
+    let report = zabkeeper(&format!("{hint} --set-aside --others-serve --yes")).out;
+    assert!(report.contains(DAMAGED) && report.contains("DO NOT EMPTY"), "{report}");
     assert_eq!(shell(&cluster.node(1).txn_log_dir(), "cksum log.*"), checksums);
-    assert!(doctor.out.contains(DAMAGED), "{}", doctor.out);
 }
 
 #[test]
