@@ -26,7 +26,7 @@
 # of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
 # ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
-# 5404bbbd by default, and with --all also 709183c, 547e723, 4b6048d4, 4124d8ca, d5149d83 and e54a9ba2.
+# 18ee42d0 by default, and with --all also each earlier one in the changelog's table.
 # Each takes a minute or two, once. The run fails if one cannot be built. A copy without the git
 # history leaves them out, except in CI.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
@@ -92,8 +92,8 @@ mkdir -p "$target"
 target="$(cd "$target" && pwd)"
 
 get_tools() {
-  local commits=5404bbbd
-  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 4124d8ca d5149d83 e54a9ba2 $commits"
+  local commits=18ee42d0
+  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 4124d8ca d5149d83 e54a9ba2 5404bbbd $commits"
   ensure_compiler
   ensure_rust
   [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$commits}"

@@ -17,8 +17,6 @@ use zabkeeper::compare::story::{SHIPPED, parse};
 use crate::executable::write_script;
 use crate::servers::{java_of_the_port, last_release};
 
-/// 0.5.0 undoes what an operator does to its files.
-const FAULTS_OF_LAST_RELEASE: [&str; 4] = ["restore", "empty-member", "reset", "moved-data"];
 /// Beside the tables of files, a JVM can take over a minute to start and to join.
 const JAVA_TIMEOUT: &str = "--timeout 300";
 
@@ -110,14 +108,12 @@ fn the_shipped_stories_have_the_messages_of_java_and_need_each_rule() {
 
 #[test]
 #[ignore = "a slow variant: scripts/test.sh --all"]
-fn the_last_release_differs_from_the_records_only_by_its_known_faults() {
+fn the_last_release_does_what_the_records_say() {
     let Some(binary) = last_release() else { return };
     let folder = Folder::with("");
     std::os::unix::fs::symlink(binary, folder.0.path().join("last")).unwrap();
-    let report = folder.report("--all --recorded --left zabkeeper --right zabkeeper:./last", 1);
-    let different = report["rows"].as_array().unwrap().iter().filter(|row| row["different"] != 0);
-    let names = Vec::from_iter(different.map(|row| row["name"].as_str().unwrap()));
-    assert_eq!(names, FAULTS_OF_LAST_RELEASE, "{}", report["differences"]);
+    let report = folder.report("--all --recorded --left zabkeeper --right zabkeeper:./last", 0);
+    assert_eq!(report["rows"].as_array().unwrap().len(), SHIPPED.len());
 }
 
 #[test]

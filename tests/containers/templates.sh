@@ -122,7 +122,7 @@ check_reused_values() {
   local release options=(--is-upgrade --set "$1,superUser.secretName=a")
   cp -a "$chart" "$WORK/reused"
   helm template "$chart" "${options[@]}" >"$WORK/rendered.yaml"
-  for release in 4124d8ca d5149d83 e54a9ba2 5404bbbd; do
+  for release in 4124d8ca d5149d83 e54a9ba2 5404bbbd 18ee42d0; do
     cp "$(old_chart "$release")/values.yaml" "$WORK/reused"
     helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
   done

@@ -15,7 +15,7 @@ use run::{DOWN, Player, map_cases};
 use verdict::judge;
 use zabkeeper::compare::launch::Implementation;
 
-use crate::servers::{java_of_the_port, last_release, zabkeeper};
+use crate::servers::{java_of_the_port, zabkeeper};
 
 const RECORD: &str = include_str!("java.txt");
 /// The usual run takes one of so many cases. As a prime, it meets each value.
@@ -65,14 +65,6 @@ fn a_sample_has_no_unexplained_case() {
 #[ignore = "a slow variant: scripts/test.sh --all"]
 fn the_whole_table_has_no_unexplained_case() {
     assert_eq!(find_unexplained(zabkeeper(), &chosen_cases()), [""; 0]);
-}
-
-/// It undoes what an operator does to a running server.
-#[test]
-#[ignore = "the control: scripts/test.sh --all"]
-fn the_last_release_has_unexplained_cases() {
-    let Some(binary) = last_release() else { return };
-    assert!(!find_unexplained(Implementation::Zabkeeper { binary }, &chosen_cases()).is_empty());
 }
 
 #[test]

@@ -228,6 +228,7 @@ fn servers_that_cannot_save_serve_on_and_try_again() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn a_server_that_could_not_save_does_not_start_with_older_data() {
     let Some(mut cluster) = start_unable_to_save(&[Z]) else { return };
     assert_eq!(cluster.node_mut(1).stop().unwrap().code(), Some(1));
@@ -242,6 +243,7 @@ fn a_server_that_could_not_save_does_not_start_with_older_data() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn members_that_could_not_save_elect_nobody_with_older_data() {
     let Some(mut cluster) = start_unable_to_save(&[Z; 3]) else { return };
     cluster.stop_all();
@@ -260,6 +262,7 @@ fn members_that_could_not_save_elect_nobody_with_older_data() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn a_member_that_could_not_save_gets_its_data_from_the_others() {
     let Some(mut cluster) = start_unable_to_save(&[Z; 3]) else { return };
     cluster.node_mut(1).kill();

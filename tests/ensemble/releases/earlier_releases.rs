@@ -51,8 +51,14 @@ fn release_e54a9ba2_is_replaced_and_put_back_under_load() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn release_5404bbbd_is_replaced_and_put_back_under_load() {
     replace_and_put_back("5404bbbd");
+}
+
+#[test]
+fn release_18ee42d0_is_replaced_and_put_back_under_load() {
+    replace_and_put_back("18ee42d0");
 }
 
 fn replace_and_put_back(commit: &'static str) {
@@ -97,6 +103,12 @@ fn release_e54a9ba2_is_replaced_and_put_back_between_reconfigurations() {
 #[ignore = "a long story: scripts/test.sh --all"]
 fn release_5404bbbd_is_replaced_and_put_back_between_reconfigurations() {
     replace_between_reconfigurations("5404bbbd");
+}
+
+#[test]
+#[ignore = "a long story: scripts/test.sh --all"]
+fn release_18ee42d0_is_replaced_and_put_back_between_reconfigurations() {
+    replace_between_reconfigurations("18ee42d0");
 }
 
 /// At the second upgrade the data directories have files of both releases, and the earlier one has
@@ -157,8 +169,14 @@ fn data_of_release_e54a9ba2_open_whole() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn data_of_release_5404bbbd_open_whole() {
     open_data_of("5404bbbd");
+}
+
+#[test]
+fn data_of_release_18ee42d0_open_whole() {
+    open_data_of("18ee42d0");
 }
 
 /// Several snapshots and logs, of servers that were all killed: none can get its tree from another
@@ -197,8 +215,14 @@ fn an_export_and_a_backup_of_release_e54a9ba2_open_whole() {
 }
 
 #[test]
+#[ignore = "an older release: scripts/test.sh --all"]
 fn an_export_and_a_backup_of_release_5404bbbd_open_whole() {
     open_export_and_backup_of("5404bbbd");
+}
+
+#[test]
+fn an_export_and_a_backup_of_release_18ee42d0_open_whole() {
+    open_export_and_backup_of("18ee42d0");
 }
 
 fn open_export_and_backup_of(commit: &'static str) {
