@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::check::{acl_bytes, data_bytes, join, path_bytes, txn_capacity};
+use crate::common::path_utils::is_within;
 use crate::jute::Buffer;
 use crate::proto::{Acl, EphemeralType, StatPersisted, Zxid};
 use crate::server::restore_request::{Change, NodeImage, RestoreRequest};
@@ -161,7 +162,7 @@ impl<'a> Differences<'a> {
             }
             let cversion = wanted.stat_persisted().cversion;
             let is_lower = current.as_ref().map_or(0, |now| now.stat.cversion) < cversion;
-            if missing == 0 && is_lower && !is_below(&path, PROC_ZOOKEEPER) {
+            if missing == 0 && is_lower && !is_within(&path, PROC_ZOOKEEPER) {
                 let raise = Change::RaiseCversion { path: path.clone(), cversion };
                 // A child is created and deleted.
                 self.add(2 * path_bytes(&path) + SHORT_LIVED_BYTES, raise, sink)?;
@@ -222,7 +223,7 @@ impl<'a> Differences<'a> {
         let stat = wanted.stat_persisted();
         // The server counts the usage of a quota itself.
         let is_counted =
-            is_below(path, QUOTA_ZOOKEEPER) && path.rsplit('/').next() == Some(STAT_NODE);
+            is_within(path, QUOTA_ZOOKEEPER) && path.rsplit('/').next() == Some(STAT_NODE);
         let is_same =
             stat.version == current.stat.version && wanted.data() == current.data.as_deref();
         if !is_same && !is_counted {
@@ -275,11 +276,6 @@ fn kind(node: &NodeRef<'_>) -> EphemeralType {
 fn acl_of(node: &NodeRef<'_>) -> Arc<[Acl]> {
     let acl = node.acl();
     if acl.is_empty() { Acl::open_unsafe().into() } else { Arc::clone(acl) }
-}
-
-/// Whether `path` is `top` or below it.
-fn is_below(path: &str, top: &str) -> bool {
-    path.strip_prefix(top).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 #[cfg(test)]

@@ -82,6 +82,12 @@ fn is_plain(path: &[u8]) -> bool {
     is_printable & has_names
 }
 
+/// Whether `path` is `top` or below it. `/ab` is not within `/a`, although its text begins so.
+#[must_use]
+pub fn is_within(path: &str, top: &str) -> bool {
+    top == "/" || path.strip_prefix(top).is_some_and(|it| it.is_empty() || it.starts_with('/'))
+}
+
 /// The first element of a path, if there is one (Java: `getTopNamespace`).
 #[must_use]
 pub fn top_namespace(path: &str) -> Option<&str> {

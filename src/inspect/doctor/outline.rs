@@ -3,6 +3,7 @@
 
 use std::io::{self, ErrorKind, Read};
 
+use crate::common::path_utils::is_within;
 use crate::persistence::{
     RestoreTarget, Sessions, SnapReader, SnapshotSink, SnapshotSource, change_sessions,
 };
@@ -72,7 +73,7 @@ impl SnapshotSink for TreeSummary {
             self.nodes += 1;
             // The server's own nodes have shorter paths than the limit; the root's is empty.
             self.has_client_nodes |= path.as_deref().is_none_or(|path| {
-                !path.is_empty() && !path.starts_with(PROC_ZOOKEEPER.as_bytes())
+                !path.is_empty() && !is_within(&String::from_utf8_lossy(path), PROC_ZOOKEEPER)
             });
             let is_config = path.as_deref() == Some(CONFIG_NODE.as_bytes());
             let data = read_short(stream, if is_config { MEMBERS_BYTES_MAX } else { 0 })?;

@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use arc_swap::ArcSwap;
 use ipnet::IpNet;
 
+use crate::common::path_utils::is_within;
 use crate::common::sync::{Mutex, Rank};
 use crate::common::time;
 use crate::proto::Id;
@@ -141,8 +142,9 @@ impl RateLimits {
             let has_identity = |wanted: &String| {
                 ids.iter().any(|id| wanted.split_once(':') == Some(identity_name(id)))
             };
-            let is_in_subtree =
-                |top: &String| body().is_some_and(|body| body.paths().any(|path| is_in(path, top)));
+            let is_in_subtree = |top: &String| {
+                body().is_some_and(|body| body.paths().any(|path| is_within(path, top)))
+            };
             if network.is_none_or(|network| network.contains(&address.to_canonical()))
                 && identity.as_ref().is_none_or(has_identity)
                 && subtree.as_ref().is_none_or(is_in_subtree)
@@ -213,10 +215,6 @@ pub fn identity_name(id: &Id) -> (&str, &str) {
     }
 }
 
-fn is_in(path: &str, top: &str) -> bool {
-    top == "/" || path.strip_prefix(top).is_some_and(|it| it.is_empty() || it.starts_with('/'))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -240,8 +238,8 @@ mod tests {
 
     #[test]
     fn a_subtree_ends_at_a_slash() {
-        let inside = ["/a", "/a/b", "/ab", "/", ""].map(|path| is_in(path, "/a"));
+        let inside = ["/a", "/a/b", "/ab", "/", ""].map(|path| is_within(path, "/a"));
         assert_eq!(inside, [true, true, false, false, false]);
-        assert!(is_in("/a", "/"));
+        assert!(is_within("/a", "/"));
     }
 }
