@@ -17,7 +17,7 @@ use super::DataTree;
 use super::contents::Data;
 use super::data_node::NodeId;
 use super::quotas::{
-    LIMIT_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, STAT_NODE, StatsTrack, stat_path, top_namespace,
+    LIMIT_NODE, QUOTA_ZOOKEEPER, STAT_NODE, StatsTrack, limited_path, stat_path, top_namespace,
 };
 
 /// The quotas of a namespace, for metrics.
@@ -95,11 +95,7 @@ impl DataTree {
 
     /// Called when a node was created below [`QUOTA_ZOOKEEPER`]. It may belong to a quota.
     pub(super) fn quota_node_created(&mut self, parent: &str, name: &str) {
-        let Some(real) = parent.strip_prefix(QUOTA_ZOOKEEPER) else { return };
-        // The parent is the quota node itself, and this path is empty. Java fails on it.
-        if real.is_empty() {
-            return;
-        }
+        let Some(real) = limited_path(parent) else { return };
         match name {
             LIMIT_NODE => self.quotas.add(real),
             STAT_NODE => self.recount_quota(real),
@@ -110,8 +106,7 @@ impl DataTree {
     /// Called when a node was deleted. It may have held the limits of a quota.
     pub(super) fn quota_node_deleted(&mut self, parent: &str, name: &str) {
         if name == LIMIT_NODE
-            && parent.starts_with(PROC_ZOOKEEPER)
-            && let Some(real) = parent.get(QUOTA_ZOOKEEPER.len()..)
+            && let Some(real) = limited_path(parent)
         {
             self.quotas.remove(real);
         }

@@ -33,6 +33,12 @@ pub fn stat_path(path: &str) -> String {
     format!("{QUOTA_ZOOKEEPER}{path}/{STAT_NODE}")
 }
 
+/// The path whose quota the children of `parent` describe. Java 3.9.4 compares only the start of the
+/// texts, so there a node in `/zookeeper/saved` or `/zookeeper/quotas` changes the quotas too.
+pub(super) fn limited_path(parent: &str) -> Option<&str> {
+    parent.strip_prefix(QUOTA_ZOOKEEPER).filter(|path| path.starts_with('/'))
+}
+
 /// The first name of a path, used as key of metrics (`PathUtils.getTopNamespace`).
 pub fn top_namespace(path: &str) -> Option<&str> {
     let mut parts = path.trim_end_matches('/').split('/');
