@@ -1,9 +1,12 @@
 //! The commands about watches: `wchs`, `wchc`, `wchp` (`WatchCommand`). Data watches only, as in Java.
+//!
+//! A client may watch any text. Unlike Java, these escape it, so that it forges no line.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
 use crate::cnxn::cnxn_table::CnxnTable;
+use crate::common::log::log_line::escape;
 use crate::proto::SessionId;
 use crate::report::{each_watched_path, watching_sessions};
 use crate::state::zk_database::ZkDatabase;
@@ -21,7 +24,7 @@ pub(super) fn wchc(db: &ZkDatabase, cnxns: &CnxnTable, out: &mut String) {
     each_watched_path(db, cnxns, &mut |path, sessions| {
         for session in sessions {
             let text = texts.entry(*session).or_default();
-            let _ = writeln!(text, "\t{path}"); // Never fails on a String.
+            let _ = writeln!(text, "\t{}", escape(path)); // Never fails on a String.
         }
     });
     for (session, text) in texts {
@@ -34,7 +37,7 @@ pub(super) fn wchc(db: &ZkDatabase, cnxns: &CnxnTable, out: &mut String) {
 /// `wchp`: the sessions that watch each path.
 pub(super) fn wchp(db: &ZkDatabase, cnxns: &CnxnTable, out: &mut String) {
     each_watched_path(db, cnxns, &mut |path, sessions| {
-        let _ = writeln!(out, "{path}"); // Never fails on a String.
+        let _ = writeln!(out, "{}", escape(path)); // Never fails on a String.
         for session in sessions {
             let _ = writeln!(out, "\t{session}"); // Never fails on a String.
         }

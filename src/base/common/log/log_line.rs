@@ -70,7 +70,9 @@ fn class_name(record: &Record<'_>) -> String {
     class_letters(file.rsplit(['/', ':']).next().unwrap_or(file)).collect()
 }
 
-fn escape(message: &str) -> Cow<'_, str> {
+/// The text on one line, and without codes that a terminal would obey.
+#[must_use]
+pub fn escape(message: &str) -> Cow<'_, str> {
     if !message.chars().any(is_escaped) {
         return Cow::Borrowed(message);
     }
