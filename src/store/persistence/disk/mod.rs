@@ -121,7 +121,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Removes a file; durable after `sync_dir`.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Creates a directory and its parents, durably.
+    /// Creates a directory and its parents, durably. Other users get no access to a new `dir`.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
     /// As `create_dir_all`, with the owner and the access rights of the directory above it.

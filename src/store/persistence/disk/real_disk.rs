@@ -3,11 +3,13 @@
 //! No call here ends with EINTR. `std` repeats opening, writing, syncing and cutting by itself, but
 //! not reading at an offset; `rustix` repeats nothing.
 
-use std::fs::{self, File, Metadata, OpenOptions, Permissions, TryLockError};
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{
+    DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown,
+};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,6 +32,8 @@ const REWRITE_BYTES: usize = 1 << 20;
 
 /// The mode of a file that only its owner may use.
 const PRIVATE: u32 = 0o600;
+/// The mode of a new directory for data, before the umask. The group may have a backup job.
+const NOT_FOR_OTHERS: u32 = 0o770;
 /// The bits of a mode that let others than the owner read or write.
 const SHARED: u32 = 0o066;
 
@@ -221,7 +225,8 @@ impl Disk for RealDisk {
             missing.push(dir);
             next = dir.parent();
         }
-        fs::create_dir_all(dir)?;
+        dir.parent().map_or(Ok(()), fs::create_dir_all)?;
+        DirBuilder::new().recursive(true).mode(NOT_FOR_OTHERS).create(dir)?;
         for dir in missing {
             if let Some(parent) = dir.parent() {
                 sync_dir(parent)?;
