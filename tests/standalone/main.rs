@@ -10,6 +10,7 @@ mod admin;
 mod advisories;
 mod audit;
 mod concurrency;
+mod defaults;
 mod hostile;
 mod in_process;
 mod limits;

@@ -7,7 +7,7 @@ use log::Level;
 use super::Preparation;
 use super::changes::SharedPath;
 use super::size_limit::Room;
-use crate::common::log::client_lines::Shown;
+use crate::common::log::client_lines::{LineLimit, Shown};
 use crate::jute::Buffer;
 use crate::prep::PendingNode;
 use crate::proto::messages::{CreateRequest, CreateTtlRequest};
@@ -84,8 +84,7 @@ impl Preparation<'_, '_, '_> {
         self.check_acl(&parent.acl, perms::CREATE)?;
 
         let path: Arc<str> = if mode.is_sequential() {
-            // The parent's counter before this create. After 2^31 creates it is negative, and the
-            // sign counts as one of the ten digits, as in Java's %010d.
+            self.check_sequence(parent_path, parent.stat.cversion)?;
             format!("{}{:010}", request.path, parent.stat.cversion).into()
         } else {
             Arc::clone(request.path)
@@ -108,9 +107,6 @@ impl Preparation<'_, '_, '_> {
             _ if mode.is_ephemeral() => self.header.client_id.0,
             _ => 0,
         };
-        if mode.is_sequential() {
-            self.note_sequence(parent_path, parent.stat.cversion);
-        }
         let zxid = self.header.zxid;
         let before = Counters::from(&parent.stat);
         let parent_cversion = before.cversion.wrapping_add(1);
@@ -152,27 +148,38 @@ impl Preparation<'_, '_, '_> {
         })
     }
 
-    /// Warns early that the numbers of sequential nodes end. The parent counts them up to 2^31 - 1.
-    /// Then Java and zabkeeper continue with negative numbers, and later repeat old ones.
-    fn note_sequence(&mut self, parent_path: &str, number: i32) {
+    /// Refuses the number of a counter that has ended, and warns long before.
+    ///
+    /// The tree's counter stays at 2^31 - 1, so Java gives out that number again and again. While
+    /// creates are outstanding it also gives out negative ones.
+    fn check_sequence(&mut self, parent_path: &str, number: i32) -> Result<(), Code> {
         if (0..SEQUENCE_WARNING_FROM).contains(&number) {
-            return;
+            return Ok(());
         }
         self.context.metrics.sequence_numbers_near_end.increment();
         let now_ms = self.context.elapsed_ms;
         let state = &mut *self.context.state;
-        if state.sequence_noted_ms.is_some_and(|noted| now_ms - noted < SEQUENCE_INTERVAL_MS) {
-            return;
+        let parent = Shown(parent_path);
+        if !(0..i32::MAX).contains(&number) {
+            state.notes.add_of_client(&SEQUENCE_ENDED, now_ms, Level::Error, || {
+                format!(
+                    "Refusing a sequential node below {parent}, whose numbers have ended: use \
+                     another parent, or delete this one and create it again"
+                )
+            });
+            return Err(Code::BadArguments);
         }
-        state.sequence_noted_ms = Some(now_ms);
-        state.notes.add(Level::Warn, || {
-            format!(
-                "The numbers of sequential nodes below {} are at {number} and end at {}: use another \
-                 parent before",
-                Shown(parent_path),
-                i32::MAX
-            )
-        });
+        if state.sequence_noted_ms.is_none_or(|noted| now_ms - noted >= SEQUENCE_INTERVAL_MS) {
+            state.sequence_noted_ms = Some(now_ms);
+            state.notes.add(Level::Warn, || {
+                format!(
+                    "The numbers of sequential nodes below {parent} are at {number} and end at {}: \
+                     use another parent before",
+                    i32::MAX
+                )
+            });
+        }
+        Ok(())
     }
 
     /// `validateCreateRequest`: checks mode, ttl and session before the path.
@@ -195,3 +202,5 @@ const SMALL_NODE_BYTES_MAX: i64 = 2048;
 const SEQUENCE_WARNING_FROM: i32 = 0x6000_0000;
 /// The interval between warnings.
 const SEQUENCE_INTERVAL_MS: i64 = 600_000;
+
+static SEQUENCE_ENDED: LineLimit = LineLimit::new();

@@ -314,6 +314,18 @@ pub const TABLE: &[Deliberate] = &[
         ..UNSHOWN
     },
     Deliberate {
+        id: "end-of-sequence",
+        reason: "After 2^31 - 1 creates below one parent, Java gives each sequential node the number \
+                 2147483647, or a negative one. zabkeeper refuses these creates with BADARGUMENTS.",
+        ..UNSHOWN
+    },
+    Deliberate {
+        id: "copies-of-quotas",
+        reason: "In Java 3.9.4 any client can end a quota, with a node zookeeper_limits outside \
+                 /zookeeper/quota. In zabkeeper only the nodes below that path count.",
+        ..UNSHOWN
+    },
+    Deliberate {
         id: "torn-tail",
         reason: "After a power failure a record that was not synced may lack a sector and still \
                  have its end. Java does not start with such a log. zabkeeper cuts the record \
