@@ -58,8 +58,11 @@ pub(super) fn restore(
     let failed = |error: io::Error| (500, format!("The snapshot cannot be restored: {error}"));
     let wanted = upload::read(request, tree_options(&server.config().data)).map_err(failed)?;
     let txn_bytes_max = txn_bytes_max(&server.config().packets);
+    let mut outcome = Ok(());
     if !server.role().makes_transactions() {
-        follow(process, server.db(), &wanted, txn_bytes_max)?;
+        // Apache's guide may come to this member before the leader, and does not come back. So even
+        // a refusal leaves it with files, into which it can log the leader's restore.
+        outcome = follow(process, server.db(), &wanted, txn_bytes_max);
         create_dirs(server).map_err(failed)?;
     } else {
         check::check(&wanted, txn_bytes_max).map_err(io::Error::other).map_err(failed)?;
@@ -78,18 +81,18 @@ pub(super) fn restore(
         // The differences are of no use without the files that were moved away.
         server.snapshots().take().map_err(failed)?;
     }
+    outcome?;
     json.key("last_zxid").integer(server.db().last_processed_zxid().0);
     Ok(())
 }
 
 /// Apache's guide moves the content of `dataDir` and `dataLogDir` away before the command.
 fn create_dirs(server: &ZooKeeperServer) -> io::Result<()> {
-    RealDisk.create_subdir(server.snap_dir())?;
-    RealDisk.create_subdir(server.log_dir())
+    RealDisk.create_dir_all(server.snap_dir())?;
+    RealDisk.create_dir_all(server.log_dir())
 }
 
-/// A learner gets the data from its leader. So scripts that restore each server of an ensemble succeed,
-/// if they begin with the leader.
+/// A learner gets the data from its leader. It refuses until it has them.
 fn follow(
     process: &ProcessView,
     db: &ZkDatabase,
