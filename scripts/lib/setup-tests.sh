@@ -92,7 +92,8 @@ ensure_porcupine() { # TARGET_DIR
 
 get_usual_tools() { # TARGET_DIR COMMITS
   local commit
-  usual_tool PROGRAMS "tests that need python3, jq, git or openssl" ensure_programs python3 jq git openssl
+  usual_tool PROGRAMS "tests that need python3, jq, git, curl or openssl" \
+    ensure_programs python3 jq git curl openssl
   usual_tool JAVA "tests beside Java's server and with its client" ensure_java_reference "$1"
   usual_tool INTEROP "some tests with kazoo, Kerberos or Java's client" ensure_interop_tools "$1"
   ensure_c_client || leave_out "tests with the C client"

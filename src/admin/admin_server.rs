@@ -14,7 +14,7 @@ use super::jolokia;
 use super::json::Json;
 use super::long_commands::LongCommands;
 use super::maintenance::{Done, Maintenance};
-use super::other_sites::refuse_other_sites;
+use super::other_sites::{is_from_other_site, refuse_other_sites};
 use super::page::Page;
 use super::process_view::ProcessView;
 use crate::common::config::ServerConfig;
@@ -127,27 +127,6 @@ impl AdminServer {
             instance: Some(self.instance.clone()),
         }
     }
-
-    /// Warns if any caller may download or replace all data. Call it once the data is loaded.
-    pub fn warn_if_open(&self) {
-        let admin = &self.commands.config.admin;
-        let (what, keys) = match (admin.snapshot_enabled, admin.restore_enabled) {
-            (true, true) => (
-                "download and replace",
-                "admin.snapshot.enabled=false and admin.restore.enabled=false",
-            ),
-            (true, false) => ("download", "admin.snapshot.enabled=false"),
-            (false, true) => ("replace", "admin.restore.enabled=false"),
-            (false, false) => return,
-        };
-        if self.commands.authorizer.is_open_to_all() {
-            log::warn!(
-                "Everybody who reaches the admin server at {} may {what} all data, because the ACL \
-                 of / allows everything. Set an ACL on /, or {keys}, or admin.enableServer=false",
-                self.address()
-            );
-        }
-    }
 }
 
 struct Commands {
@@ -257,6 +236,13 @@ impl Commands {
             crate::client_line!(Warn, "Command {} of {remote} is refused: {why}", Shown(name));
             return refusal(status, name, why);
         }
+        if command.is_open_change && is_from_other_site(request) {
+            return refusal(
+                403,
+                name,
+                "Another site's page may not run this: enter its URL yourself",
+            );
+        }
         if request.method() != command.method {
             return Response::new(405, "", "");
         }
@@ -274,6 +260,10 @@ impl Commands {
             (_, None) => return not_serving(),
             (Action::Report(run), Some(server)) => {
                 run(server, &mut json);
+                Ok(())
+            }
+            (Action::Paths(run), Some(server)) => {
+                run(server, &self.authorizer.reader(request), &mut json);
                 Ok(())
             }
             (Action::Fallible(run), Some(server)) => run(server, request, &mut json),

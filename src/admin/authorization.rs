@@ -4,7 +4,11 @@
 //! The page, `snapshot`, `restore` and all other changes pass [`Authorizer::admit`], which asks for
 //! what the ports for clients ask for. Java checks only the ACL of `/`, so its admin port gives all
 //! data to callers that could not open a session.
+//!
+//! These commands override the ACLs of all other nodes, and `/` is open by default. So `world:anyone`
+//! makes a caller an administrator only on loopback.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::process_view::ProcessView;
@@ -20,6 +24,21 @@ use crate::tls::distinguished_name::subject_name;
 pub(super) type Denied = (u16, &'static str);
 
 const NOT_AUTHENTICATED: Denied = (401, "Not authenticated");
+
+/// A refusal of a caller beyond loopback, with the fix.
+macro_rules! beyond_loopback {
+    ($why:literal) => {
+        concat!(
+            $why,
+            ". Beyond loopback, world:anyone does not count. Log in as the super user of \
+             DigestAuthenticationProvider.superDigest, which SIGHUP reloads on this server, or with \
+             an id to which the ACL of / gives all permissions"
+        )
+    };
+}
+
+/// A proxy on this machine marks the callers whom it forwards with one of these.
+const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
 
 /// The schemes that authenticate a request. Java's others need the packets of a session.
 const SCHEMES: [&str; 3] = ["digest", "ip", "x509"];
@@ -41,6 +60,17 @@ pub(super) struct Caller<'a> {
     ids: Vec<Id>,
     /// What the header `Authorization` proves.
     header_ids: Vec<Id>,
+    is_on_loopback: bool,
+}
+
+/// The caller of a report that needs no login.
+pub(super) enum Reader<'a> {
+    /// It is on loopback, or administers `/`.
+    Trusted,
+    /// It may learn what a session with its ids could.
+    Client(Caller<'a>),
+    /// It could not open a session.
+    Unknown,
 }
 
 impl Authorizer {
@@ -70,39 +100,39 @@ impl Authorizer {
         }
         ids.extend_from_slice(&header_ids);
         self.check_requirements(&ids, has_certificate)?;
-        Ok(Caller { policy: self.process.acl_policy(), ids, header_ids })
+        let policy = self.process.acl_policy();
+        Ok(Caller { policy, ids, header_ids, is_on_loopback: is_on_loopback(request) })
     }
 
     /// Checks that a caller is admitted, and that its header gives it all permissions on `/`.
     ///
     /// Between two roles the ACL from the end of the last role counts.
     pub(super) fn authorize(&self, request: &Request<'_>) -> Result<(), Denied> {
-        request.header("authorization").ok_or((401, "Auth info is missing for the command"))?;
+        let missing = if is_on_loopback(request) {
+            "Auth info is missing for the command"
+        } else {
+            beyond_loopback!("Auth info is missing for the command")
+        };
+        request.header("authorization").ok_or((401, missing))?;
         let caller = self.admit(request)?;
         let acl = self.process.root_acl().ok_or((503, "The data is still loading"))?;
         if !self.has_all_permissions(&acl, &caller.header_ids) {
             return Err((403, "Not authorized"));
         }
-        if self.is_open_to_all() {
-            crate::client_line!(
-                Warn,
-                "Everybody who reaches the admin port may do this: set an ACL on / to change that"
-            );
+        if !caller.administers_as(&caller.header_ids, &acl) {
+            return Err((403, beyond_loopback!("Not authorized")));
         }
         Ok(())
     }
 
-    /// Whether a caller without any secret passes [`Authorizer::authorize`] now.
-    pub(super) fn is_open_to_all(&self) -> bool {
-        let admin = &self.config.admin;
-        // Everybody has an address, and any name with any password gives a digest.
-        let has_provider =
-            |id: &Id| self.process.acl_policy().providers().provider(&id.scheme).is_some();
-        let ids: Vec<Id> =
-            [Id::new("ip", ""), Id::new("digest", "")].into_iter().filter(has_provider).collect();
-        !(admin.force_https && admin.need_client_auth)
-            && self.check_requirements(&ids, false).is_ok()
-            && self.process.root_acl().is_some_and(|acl| self.has_all_permissions(&acl, &[]))
+    /// Who gets a report that Java gives to everybody.
+    pub(super) fn reader(&self, request: &Request<'_>) -> Reader<'_> {
+        if is_on_loopback(request) {
+            return Reader::Trusted;
+        }
+        let Ok(caller) = self.admit(request) else { return Reader::Unknown };
+        let administers = self.process.root_acl().is_some_and(|acl| caller.administers(&acl));
+        if administers { Reader::Trusted } else { Reader::Client(caller) }
     }
 
     /// Checks what a client needs for a session, whatever the ACLs say.
@@ -185,6 +215,29 @@ impl Caller<'_> {
     pub(super) fn may(&self, perm: i32, acl: &[Acl]) -> bool {
         self.policy.check_acl(acl, perm, &self.ids).is_ok()
     }
+
+    /// Whether the caller administers a server with this ACL of `/`. Only then may it learn the names
+    /// of users.
+    pub(super) fn administers(&self, root_acl: &[Acl]) -> bool {
+        self.administers_as(&self.ids, root_acl)
+    }
+
+    fn administers_as(&self, ids: &[Id], root_acl: &[Acl]) -> bool {
+        if self.is_on_loopback {
+            self.policy.check_acl(root_acl, perms::ADMIN, ids).is_ok()
+        } else {
+            self.policy.grants_by_name(root_acl, perms::ADMIN, ids)
+        }
+    }
+}
+
+/// Both ends count, because a pod's sidecar, such as Istio's, forwards other machines' connections from
+/// a loopback address to the pod's own.
+fn is_on_loopback(request: &Request<'_>) -> bool {
+    let is_loopback = |address: SocketAddr| address.ip().to_canonical().is_loopback();
+    is_loopback(request.remote())
+        && request.wire().local_addr().is_ok_and(is_loopback)
+        && PROXY_HEADERS.iter().all(|name| request.header(name).is_none())
 }
 
 /// Whether the only port for clients refuses those without a certificate.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::authorization::{Caller, Denied};
+use super::authorization::{Caller, Denied, Reader};
 use super::json::Json;
 use super::maintenance::{Done, log_level, reload, shed_connections, transfer_leadership};
 use super::process_view::ProcessView;
@@ -13,7 +13,7 @@ use crate::http::Request;
 use crate::server::command::four_letter_commands::{set_trace_mask, trace_mask};
 use crate::server::report::{ConfReport, DirectorySizes, environment};
 use crate::server::state::zookeeper_server::ZooKeeperServer;
-use Action::{Anytime, Fallible, Report, Viewed};
+use Action::{Anytime, Fallible, Paths, Report, Viewed};
 
 /// How a command is answered. All but the first need a running server.
 #[derive(Clone, Copy)]
@@ -22,9 +22,11 @@ pub(super) enum Action {
     Anytime(fn(Context<'_>, &Request<'_>, &mut Json) -> Done),
     /// From the server alone.
     Report(fn(&ZooKeeperServer, &mut Json)),
+    /// The same, with the paths that the reader may learn of.
+    Paths(fn(&ZooKeeperServer, &Reader<'_>, &mut Json)),
     /// From the server and the request.
     Fallible(fn(&ZooKeeperServer, &mut Request<'_>, &mut Json) -> Done),
-    /// The same, with as much as the caller may see.
+    /// From the server and the request, with as much as the caller may see.
     Viewed(View),
     /// By [`Maintenance::snapshot`](super::maintenance::Maintenance::snapshot).
     Snapshot,
@@ -55,6 +57,8 @@ pub(super) struct Command {
     pub(super) method: &'static str,
     /// Whether the client must have all permissions on `/`.
     pub(super) needs_authorization: bool,
+    /// Whether it changes something without authorisation, so that a link could run it.
+    pub(super) is_open_change: bool,
     /// Whether its work and its answer grow with the number of clients, nodes or watches.
     pub(super) is_long: bool,
     /// The HTTP status if it needs a server, and none is running.
@@ -65,11 +69,11 @@ pub(super) struct Command {
 pub(super) const COMMANDS: &[Command] = &[
     post("close_session", &[], Fallible(limits::close_session)).authorized(),
     get("configuration", &["conf", "config"], Fallible(configuration)),
-    get("connection_stat_reset", &["crst"], Report(reset_connection_stats)),
+    get("connection_stat_reset", &["crst"], Report(reset_connection_stats)).open_change(),
     get("connections", &["cons"], Report(all_connections)).long(),
     get("dirs", &[], Report(dirs)),
     get("du", &[], Viewed(du::du)).long(),
-    get("dump", &[], Report(connections::dump)).long(),
+    get("dump", &[], Paths(connections::dump)).long(),
     get("environment", &["env", "envi"], Anytime(show_environment)),
     get("get_trace_mask", &["gtmk"], Anytime(get_trace_mask)),
     get("hash", &[], Report(|server, json| statistics::digests(server.db(), json))),
@@ -82,7 +86,7 @@ pub(super) const COMMANDS: &[Command] = &[
     post("log_level", &[], Anytime(|_, request, json| log_level(request, json))).authorized(),
     // Compat: Java says that it needs no server, and then fails without one.
     Command { status_without_server: 500, ..get("monitor", &["mntr"], Report(monitor)) },
-    get("observer_connection_stat_reset", &["orst"], Report(reset_observer_stats)),
+    get("observer_connection_stat_reset", &["orst"], Report(reset_observer_stats)).open_change(),
     get("observers", &["obsr"], Report(observers)),
     post("reload", &[], Anytime(|it, request, json| reload(it.process, request, json)))
         .authorized(),
@@ -91,18 +95,18 @@ pub(super) const COMMANDS: &[Command] = &[
     get("ruok", &[], Report(|_, _| {})),
     get("server_stats", &["srvr"], Report(statistics::server_stats)),
     post("set_limit", &[], Fallible(limits::set_limit)).authorized(),
-    get("set_trace_mask", &["stmk"], Anytime(change_trace_mask)),
+    get("set_trace_mask", &["stmk"], Anytime(change_trace_mask)).open_change(),
     post("shed_connections", &["shed"], Fallible(shed_connections)).authorized(),
     get("snapshot", &["snap"], Action::Snapshot).authorized(),
-    get("stat_reset", &["srst"], Report(|server, _| server.stats().reset())),
+    get("stat_reset", &["srst"], Report(|server, _| server.stats().reset())).open_change(),
     get("stats", &["stat"], Report(stats)).long(),
     get("system_properties", &["sysp"], Anytime(system_properties)),
     get("top", &[], Viewed(top::top)),
     post("transfer_leadership", &[], Fallible(transfer_leadership)).authorized(),
     get("voting_view", &[], Report(voting_view)),
     get("watch_summary", &["wchs"], Report(|server, json| watches::summary(server.db(), json))),
-    get("watches", &["wchc"], Report(watches::by_session)).long(),
-    get("watches_by_path", &["wchp"], Report(watches::by_path)).long(),
+    get("watches", &["wchc"], Paths(watches::by_session)).long(),
+    get("watches_by_path", &["wchp"], Paths(watches::by_path)).long(),
     get("zabstate", &[], Anytime(zab_state)),
 ];
 
@@ -114,6 +118,7 @@ const fn get(name: &'static str, aliases: &'static [&'static str], action: Actio
         action,
         method: "GET",
         needs_authorization,
+        is_open_change: false,
         is_long,
         status_without_server,
     }
@@ -129,8 +134,14 @@ impl Command {
         COMMANDS.iter().find(|command| command.name == name || command.aliases.contains(&name))
     }
 
+    /// Java answers 200 without a server, so `curl -f` saves the error as a snapshot. Reports keep that
+    /// status, or probes would restart members during an election.
     const fn authorized(self) -> Command {
-        Command { needs_authorization: true, ..self }
+        Command { needs_authorization: true, status_without_server: 503, ..self }
+    }
+
+    const fn open_change(self) -> Command {
+        Command { is_open_change: true, ..self }
     }
 
     const fn long(self) -> Command {

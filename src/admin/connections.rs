@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 
+use super::authorization::Reader;
 use super::json::Json;
+use super::visible_paths::{is_shown, note_hidden};
 use crate::common::net::inet_address::socket_address_text;
 use crate::server::cnxn::cnxn_table::CnxnTable;
 use crate::server::report::{CnxnReport, ephemerals};
@@ -54,7 +56,7 @@ fn address(address: &SocketAddr) -> String {
 }
 
 /// `dump`: sessions by the time of their expiry, and ephemeral nodes by session.
-pub(super) fn dump(server: &ZooKeeperServer, json: &mut Json) {
+pub(super) fn dump(server: &ZooKeeperServer, reader: &Reader<'_>, json: &mut Json) {
     let report = server.tracker().report();
     json.key("expiry_time_to_session_ids").object(|json| {
         // Only the server that expires a session knows its time.
@@ -66,9 +68,14 @@ pub(super) fn dump(server: &ZooKeeperServer, json: &mut Json) {
             json.key(&time.0.to_string()).list(sessions, |json, id| json.integer(id.0));
         }
     });
+    let mut hidden = 0;
     json.key("session_id_to_ephemeral_paths").object(|json| {
-        for (session, paths) in ephemerals(server.db()) {
+        for (session, mut paths) in ephemerals(server.db()) {
+            let count = paths.len();
+            paths.retain(|path| json.is_wanted() && is_shown(server.db(), reader, path));
+            hidden += count - paths.len();
             json.key(&session.0.to_string()).texts(paths);
         }
     });
+    note_hidden(hidden, json);
 }

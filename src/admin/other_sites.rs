@@ -18,6 +18,12 @@ fn is_browser(request: &Request<'_>) -> bool {
         || (has("accept-language") && !has("sec-fetch-mode"))
 }
 
+/// Whether a page of another origin has made the browser send the request. The browser calls another port
+/// of this host `same-site`.
+pub(super) fn is_from_other_site(request: &Request<'_>) -> bool {
+    matches!(request.header("sec-fetch-site"), Some("cross-site" | "same-site"))
+}
+
 /// Refuses a request that a browser sends to a name that is not this server's.
 pub(super) fn refuse_other_sites(process: &ProcessView, request: &Request<'_>) -> Option<Response> {
     if !is_browser(request) || request.is_tls() {

@@ -6,11 +6,16 @@ use crate::common::config::{HIDDEN, is_secret_key};
 /// The characters that end a key.
 const SEPARATORS: [char; 5] = ['=', ':', ' ', '\t', '\u{c}'];
 
+/// Everybody may read the settings, and only administrators may learn the names of users.
+fn is_hidden_key(key: &str) -> bool {
+    is_secret_key(key) || key.to_ascii_lowercase().contains("superuser")
+}
+
 /// The value of a system property, or a placeholder.
 pub(super) fn property<'a>(name: &str, value: &'a str) -> &'a str {
     let is_known = OPTIONS.iter().any(|option| option.property == Some(name))
         || name.strip_prefix("zookeeper.").is_some_and(|key| find(key).is_some());
-    if is_known && !is_secret_key(name) { value } else { HIDDEN }
+    if is_known && !is_hidden_key(name) { value } else { HIDDEN }
 }
 
 /// The text of a configuration file without its secrets. An unknown key may be the misspelt one of a
@@ -40,7 +45,7 @@ pub(super) fn configuration(text: &str) -> String {
             let has_inner_dot = key.trim_end_matches('.').contains('.');
             let is_prose = is_comment && !entry.contains(['=', ':']) && !has_inner_dot;
             let is_text = entry.is_empty() || is_prose;
-            is_hidden = is_secret_key(key) || (!is_text && find(key).is_none());
+            is_hidden = is_hidden_key(key) || (!is_text && find(key).is_none());
             if is_hidden {
                 let mark = if is_comment { "#" } else { "" };
                 shown.extend([mark, key, "=", HIDDEN, line_end]);
@@ -67,7 +72,7 @@ fn before_secret_in_comment(line: &str) -> Option<&str> {
     let mut at = line.find(['#', '!'])?;
     for token in line[at..].split(SEPARATORS) {
         at += token.len();
-        if is_secret_key(token) {
+        if is_hidden_key(token) {
             return (at < line.len()).then(|| &line[..at]);
         }
         at += 1; // Each separator is one byte.

@@ -8,7 +8,6 @@ use super::json::Json;
 use super::maintenance::Done;
 use super::visible_paths::is_visible;
 use crate::http::Request;
-use crate::proto::perms;
 use crate::server::cnxn::traffic::Sample;
 use crate::server::report::timings;
 use crate::server::report::top_report::{
@@ -26,14 +25,17 @@ pub(super) fn top(
     json: &mut Json,
 ) -> Done {
     let root_acl = server.db().tree().node("/").map(|root| root.acl().clone()).unwrap_or_default();
-    let shows_identities = viewer.as_ref().is_ok_and(|it| it.may(perms::ADMIN, &root_acl));
+    let shows_identities = viewer.as_ref().is_ok_and(|it| it.administers(&root_acl));
     let may_show =
         |path: &str| viewer.as_ref().is_ok_and(|it| is_visible(server.db(), it, "/", path));
     describe_server(server, json);
     match &viewer {
         Err((_, why)) => json.key("note").text(&format!("Identities and paths are hidden: {why}")),
         Ok(_) if shows_identities => {}
-        Ok(_) => json.key("note").text("Identities need the permission to administer /"),
+        Ok(_) => json.key("note").text(
+            "Identities need the permission to administer /. Beyond loopback, world:anyone does \
+             not give it",
+        ),
     }
     let samples = recent_samples(server.cnxns());
     json.key("total").object(|json| rates(Rates::of(&samples), json));

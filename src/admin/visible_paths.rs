@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::authorization::Caller;
+use crate::authorization::{Caller, Reader};
+use crate::json::Json;
 use crate::proto::perms;
 use crate::server::state::zk_database::ZkDatabase;
 
@@ -18,4 +19,20 @@ pub(super) fn is_visible(db: &ZkDatabase, viewer: &Caller<'_>, top: &str, path: 
         .map_while(|ancestor| db.tree().node(ancestor).map(|node| Arc::clone(node.acl())))
         .enumerate()
         .all(|(level, acl)| level < LEVELS_MAX && viewer.may(perms::READ, &acl))
+}
+
+/// Whether a report may show `path` to its reader.
+pub(super) fn is_shown(db: &ZkDatabase, reader: &Reader<'_>, path: &str) -> bool {
+    match reader {
+        Reader::Trusted => true,
+        Reader::Client(caller) => is_visible(db, caller, "/", path),
+        Reader::Unknown => false,
+    }
+}
+
+/// Says that a report is not whole. A whole one has only Java's keys.
+pub(super) fn note_hidden(count: usize, json: &mut Json) {
+    if count > 0 {
+        json.key("hidden_paths").integer(count as i64);
+    }
 }

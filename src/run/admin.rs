@@ -44,13 +44,6 @@ impl Admin {
         self.server.as_ref().map(AdminServer::address)
     }
 
-    /// See [`AdminServer::warn_if_open`].
-    pub(super) fn warn_if_open(&self) {
-        if let Some(server) = &self.server {
-            server.warn_if_open();
-        }
-    }
-
     /// Starts or ends it, by the admin settings of `new`.
     pub(super) fn switch(&mut self, new: &ServerConfig) -> Result<(), String> {
         let config = ServerConfig {
@@ -62,7 +55,6 @@ impl Admin {
         if new.admin.is_enabled && self.server.is_none() {
             return Err(format!("the admin port {} is taken", new.admin.server_port));
         }
-        self.warn_if_open();
         Ok(())
     }
 }

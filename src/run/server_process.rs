@@ -192,7 +192,6 @@ impl ServerProcess {
         &mut self,
         mut cleanup_manager: DatadirCleanupManager,
     ) -> Result<(), StartFailure> {
-        self.admin.warn_if_open();
         if self.config.prometheus.is_some() {
             certificate_gauge::register(self.factory.slot(), &self.admin.process);
         }

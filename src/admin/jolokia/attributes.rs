@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::protocol::Attribute;
 use super::writable;
+use crate::authorization::Reader;
 use crate::common::log::logging;
 use crate::common::sync::live_setting::LiveAdmission;
 use crate::common::time;
@@ -16,6 +17,7 @@ use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::server::throttle::blue_throttle::LiveThrottle;
 use crate::server::version;
 use crate::tree::DataTree;
+use crate::visible_paths::is_shown;
 
 /// A list of attributes under construction.
 #[derive(Default)]
@@ -276,9 +278,10 @@ pub(super) fn loggers() -> Attributes {
 }
 
 /// A client's connection (`ConnectionBean`).
-pub(super) fn connection(db: &ZkDatabase, report: &CnxnReport) -> Attributes {
+pub(super) fn connection(db: &ZkDatabase, reader: &Reader<'_>, report: &CnxnReport) -> Attributes {
     let (stats, session) = (&report.stats, report.session);
     let mut paths = session.map(|one| db.tree().ephemerals(one.id)).unwrap_or_default();
+    paths.retain(|path| is_shown(db, reader, path));
     paths.sort();
     let mut all = Attributes::default();
     all.text("SourceIP", format!("{}:{}", report.remote.ip(), report.remote.port()));

@@ -10,6 +10,7 @@ use super::attributes::{self, Attributes, OwnSettings};
 use super::object_name::ObjectName;
 use super::protocol::{Attribute, BeanServer, Failure, Operation};
 use super::{operations, writable};
+use crate::authorization::Reader;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::time;
 use crate::process_view::ProcessView;
@@ -48,11 +49,13 @@ pub(crate) struct Beans<'a> {
     beans: Vec<Bean>,
     /// `None` if the client may change attributes, otherwise the reason why not.
     refusal: Option<&'static str>,
+    reader: Reader<'a>,
     end: StopSignal,
 }
 
 impl<'a> Beans<'a> {
-    /// The beans of `process`. `refusal` says why the client may not change anything, if so.
+    /// The beans of `process`. `refusal` says why the client may not change anything, if so. They
+    /// name no znode until they have a reader.
     pub(crate) fn new(
         process: &'a ProcessView,
         refusal: Option<&'static str>,
@@ -78,10 +81,15 @@ impl<'a> Beans<'a> {
             names: Vec::new(),
             beans: Vec::new(),
             refusal,
+            reader: Reader::Unknown,
             end: end.clone(),
         };
         beans.find_all();
         beans
+    }
+
+    pub(super) fn with_reader(self, reader: Reader<'a>) -> Beans<'a> {
+        Beans { reader, ..self }
     }
 
     fn find_all(&mut self) {
@@ -161,7 +169,9 @@ impl<'a> Beans<'a> {
             Bean::Election => attributes::election(ensemble?),
             Bean::Server => attributes::server(server?, &self.own, ensemble),
             Bean::Tree => attributes::tree(&server?.db().tree()),
-            Bean::Connection(cnxn) => attributes::connection(server?.db(), &CnxnReport::new(cnxn)),
+            Bean::Connection(cnxn) => {
+                attributes::connection(server?.db(), &self.reader, &CnxnReport::new(cnxn))
+            }
             Bean::LearnerConnection(_) => Attributes::default(),
             Bean::Loggers => attributes::loggers(),
         })

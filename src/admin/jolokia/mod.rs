@@ -63,17 +63,14 @@ fn answer(
 ) -> Response {
     let now = time::wall_ms();
     let parameter = |name: &str| request.parameter(name).map(str::to_owned);
+    let beans = |refusal| {
+        Beans::new(process, refusal, request.end_signal()).with_reader(authorizer.reader(request))
+    };
     let answer = if request.method() == "POST" {
         let refusal = authorizer.authorize(request).err().map(|(_, why)| why);
-        protocol::answer_body(
-            &Beans::new(process, refusal, request.end_signal()),
-            body,
-            &parameter,
-            now,
-        )
+        protocol::answer_body(&beans(refusal), body, &parameter, now)
     } else {
-        let beans = Beans::new(process, Some("Writing needs a POST"), request.end_signal());
-        protocol::answer_path(&beans, path, &parameter, now)
+        protocol::answer_path(&beans(Some("Writing needs a POST")), path, &parameter, now)
     };
     Response::new(200, "text/plain;charset=utf-8", answer.to_string())
 }

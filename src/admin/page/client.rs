@@ -8,7 +8,6 @@ use crate::auth::client_infos;
 use crate::authorization::{Caller, Denied};
 use crate::http::{Request, Response};
 use crate::json::Json;
-use crate::proto::perms;
 use crate::server::state::zookeeper_server::ZooKeeperServer;
 use crate::visible_paths::is_visible;
 
@@ -30,7 +29,7 @@ pub(super) fn client(
     let db = server.db();
     let mut json = Json::new();
     let root_acl = db.tree().node("/").map(|root| root.acl().clone());
-    if root_acl.is_some_and(|acl| viewer.may(perms::ADMIN, &acl)) {
+    if root_acl.is_some_and(|acl| viewer.administers(&acl)) {
         let users = client_infos(server.acl_policy().providers(), &cnxn.auth_info_full());
         let names = users.iter().map(|info| format!("{}:{}", info.auth_scheme, info.user));
         json.key("identities").texts(names);

@@ -44,6 +44,13 @@ impl AclPolicy {
         if may { Ok(()) } else { Err(Code::NoAuth) }
     }
 
+    /// Whether `ids` have the permission `perm` as the super user, or through an entry of `acl` that
+    /// names one of them. `world:anyone`, an empty ACL and `skipACL` name nobody.
+    #[must_use]
+    pub fn grants_by_name(&self, acl: &[Acl], perm: i32, ids: &[Id]) -> bool {
+        is_allowed_by_name(&self.providers, acl, perm, ids)
+    }
+
     /// The ACL for a node when a client with `ids` sets `acls`: without duplicates, and with entries
     /// of the scheme `auth` replaced by the ids that identify the client.
     ///
@@ -56,14 +63,13 @@ impl AclPolicy {
 }
 
 fn is_allowed(providers: &ProviderRegistry, acl: &[Acl], perm: i32, ids: &[Id]) -> bool {
-    if acl.is_empty() {
-        return true;
-    }
-    let allowing = || acl.iter().filter(|entry| entry.perms & perm != 0);
     // The common case first. The order does not change the answer.
-    if allowing().any(|entry| is_world_anyone(&entry.id)) {
-        return true;
-    }
+    acl.is_empty()
+        || acl.iter().any(|entry| entry.perms & perm != 0 && is_world_anyone(&entry.id))
+        || is_allowed_by_name(providers, acl, perm, ids)
+}
+
+fn is_allowed_by_name(providers: &ProviderRegistry, acl: &[Acl], perm: i32, ids: &[Id]) -> bool {
     if ids.iter().any(|id| &*id.scheme == "super") {
         return true;
     }
@@ -72,7 +78,7 @@ fn is_allowed(providers: &ProviderRegistry, acl: &[Acl], perm: i32, ids: &[Id]) 
     if ids.len() > IDS_MAX {
         return false;
     }
-    allowing().any(|entry| {
+    acl.iter().filter(|entry| entry.perms & perm != 0).any(|entry| {
         let scheme = &*entry.id.scheme;
         let mut candidates = ids.iter().filter(|id| &*id.scheme == scheme).peekable();
         if candidates.peek().is_none() {

@@ -1,5 +1,6 @@
 //! TLS and SASL between servers, and the ports without them.
 
+pub mod admin_port;
 pub mod kerberos;
 pub mod sasl;
 pub mod tls;

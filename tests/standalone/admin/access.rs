@@ -146,24 +146,30 @@ fn a_client_cannot_choose_its_address_through_a_proxy() {
 }
 
 #[test]
-fn a_start_warns_while_any_caller_may_take_or_replace_the_data() {
-    /// The warning of the last start, which ends before the line about the audit log.
-    fn warning(server: &ServerWithAdmin, starts: usize) -> Option<String> {
-        let has_started = |log: &String| log.matches("ZooKeeper audit is").count() == starts;
-        let log = wait_until(TIMEOUT, || Some(server.server.log()).filter(has_started)).unwrap();
-        let last_start = log.rsplit("ZooKeeper audit is").nth(1).unwrap();
-        last_start.lines().find(|line| line.contains("Everybody who reaches")).map(str::to_owned)
+fn a_caller_behind_a_proxy_on_this_machine_is_no_administrator() {
+    let server = start(Target::Zabkeeper, &["admin.rateLimiterIntervalInMS=0"]);
+    assert_eq!(get_as(&server, "/commands/snapshot", "ip").status, 200);
+    for header in ["X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "X-Real-IP: 192.0.2.1"]
+    {
+        let answer = get_as(&server, "/commands/snapshot", &format!("ip\r\n{header}"));
+        assert_eq!(answer.status, 403, "{header}");
     }
-    let mut server = start(Target::Zabkeeper, &[]);
-    let line = warning(&server, 1).unwrap();
-    assert!(line.contains("WARN") && line.contains("may download and replace all data"), "{line}");
-    let mut client = ZooKeeper::connect(server.server.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
-    client.set_acl("/", &[Acl::new(15, "world", "anyone")], -1).unwrap();
-    server.server.stop();
-    server.server.restart();
-    assert_eq!(warning(&server, 2), None);
-    let off = ["admin.snapshot.enabled=false", "admin.restore.enabled=false"];
-    assert_eq!(warning(&start(Target::Zabkeeper, &off), 1), None);
-    let required = ["sessionRequireClientSASLAuth=true", SASL];
-    assert_eq!(warning(&start(Target::Zabkeeper, &required), 1), None);
+}
+
+#[test]
+fn a_page_of_another_site_changes_nothing() {
+    let server = start(Target::Zabkeeper, &[]);
+    let ask = |command: &str, site: &str| {
+        let headers = format!("Host: localhost\r\nSec-Fetch-Site: {site}");
+        let head = format!("GET /commands/{command} HTTP/1.0\r\n{headers}\r\n\r\n");
+        request(server.admin.addr(), &head, b"")
+    };
+    let changes = ["stmk?traceMask=77", "set_trace_mask?traceMask=77", "crst", "orst", "srst"];
+    for site in ["cross-site", "same-site"] {
+        changes.iter().for_each(|it| assert_eq!(ask(it, site).status, 403, "{it} {site}"));
+        assert!(ask("gtmk", site).text().contains("306"));
+    }
+    for site in ["same-origin", "none"] {
+        changes.iter().for_each(|it| assert_eq!(ask(it, site).status, 200, "{it} {site}"));
+    }
 }
