@@ -7,11 +7,11 @@ mod confirmation;
 pub mod doctor;
 pub mod membership_tool;
 mod port_owner;
-mod user_process;
 
 use zabkeeper_admin as admin;
 use zabkeeper_base::{common, metrics, proto};
 use zabkeeper_net::{client, sasl, tls};
 use zabkeeper_quorum as quorum;
 use zabkeeper_server as server;
+use zabkeeper_store::persistence::user_process;
 use zabkeeper_store::{auth, persistence, tree};

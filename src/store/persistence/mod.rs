@@ -23,6 +23,7 @@ mod snapshot;
 mod testing;
 mod txn_log;
 mod txn_log_iterator;
+pub mod user_process;
 
 pub use disk::bus_error::explain_bus_errors;
 pub use disk::real_disk;

@@ -5,19 +5,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::file_names::LOG_FILE_PREFIX;
+use super::file_txn_snap_log::VERSION_DIR;
 use crate::common::config::ServerConfig;
 use crate::common::os::answer::CannotTell;
 use crate::common::os::process::Process;
 use crate::common::text::properties;
-use crate::persistence::VERSION_DIR;
-use crate::persistence::file_names::LOG_FILE_PREFIX;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 
 /// The id of a process that uses directories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum User {
+pub enum User {
     /// This process uses them.
     Certain(u32),
     /// It is a server of another user, and only that one and root can see its directories.
@@ -25,7 +25,7 @@ pub(super) enum User {
 }
 
 /// The directories of a server.
-pub(super) struct Directories {
+pub struct Directories {
     /// `dataDir` and `dataLogDir`, without links. Those that exist.
     dirs: Vec<PathBuf>,
     /// The directory of the logs.
@@ -34,7 +34,7 @@ pub(super) struct Directories {
 
 impl Directories {
     /// The directories of a server with these settings.
-    pub(super) fn of(config: &ServerConfig) -> Directories {
+    pub fn of(config: &ServerConfig) -> Directories {
         let dirs = [&config.data_dir, &config.data_log_dir].map(|dir| dir.canonicalize());
         let dirs = dirs.into_iter().flatten().collect();
         Directories { dirs, log_dir: config.data_log_dir.join(VERSION_DIR).canonicalize().ok() }
@@ -42,7 +42,7 @@ impl Directories {
 
     /// A process, other than this one, that writes a log there, or was started with the directories
     /// or with a configuration that names them.
-    pub(super) fn user(&self) -> Option<User> {
+    pub fn user(&self) -> Option<User> {
         let ids = Process::visible().map(|(id, _)| id);
         let mut possible = None;
         for id in ids.filter(|id| *id != std::process::id()) {
@@ -56,7 +56,7 @@ impl Directories {
     }
 
     /// Whether this process, which has a port of the server, is that server.
-    pub(super) fn belong_to(&self, id: u32) -> bool {
+    pub fn belong_to(&self, id: u32) -> bool {
         // Its program may have any name.
         self.is_used_by(id, |_| true) == Some(true)
     }
@@ -84,7 +84,7 @@ impl Directories {
 }
 
 /// Whether one of the arguments of this process is the file, seen from its working directory.
-pub(super) fn is_started_with(id: u32, file: &Path) -> bool {
+pub fn is_started_with(id: u32, file: &Path) -> bool {
     let process = Process::with_id(id);
     let Ok(file) = file.canonicalize() else { return false };
     let Ok(there) = process.working_directory() else { return false };
@@ -94,7 +94,7 @@ pub(super) fn is_started_with(id: u32, file: &Path) -> bool {
 }
 
 /// A server that was started with this configuration file, wherever its relative paths lead.
-pub(super) fn server_started_with(file: &Path) -> Option<u32> {
+pub fn server_started_with(file: &Path) -> Option<u32> {
     let is_it = |(id, process): &(u32, Process)| {
         let Ok(arguments) = process.arguments() else { return false };
         is_server(&Vec::from_iter(arguments.iter().map(String::as_str)))
@@ -144,11 +144,19 @@ fn serves(args: &[&str], there: Option<&PathBuf>, dirs: &[PathBuf]) -> Option<bo
 
 /// Whether this command line starts a server, Java's or this one.
 fn is_server(args: &[&str]) -> bool {
-    let is_ours =
-        |args: &[&str]| matches!(args, [program, "server", ..] if program.ends_with("zabkeeper"));
+    server_arguments(args).is_some()
+}
+
+/// What follows the command or the main class, if this command line starts a server.
+pub fn server_arguments<'a>(args: &'a [&'a str]) -> Option<&'a [&'a str]> {
+    if let [program, "server", rest @ ..] = args
+        && program.ends_with("zabkeeper")
+    {
+        return Some(rest);
+    }
     let is_main =
         |arg: &&str| arg.starts_with("org.apache.zookeeper.server.") && arg.ends_with("Main");
-    is_ours(args) || args.iter().any(is_main)
+    args.get(args.iter().position(is_main)? + 1..)
 }
 
 /// The directories in a configuration file; none if this is no such file.
