@@ -48,6 +48,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
         self.create(path)
     }
 
+    /// Opens a file to write after its end. Fails if it has a second name, whose content must stay.
+    fn append(&self, path: &Path) -> io::Result<Box<dyn OutputFile>> {
+        let _ = path; // The caller then replaces the file.
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Opens a file for reading.
     fn open(&self, path: &Path) -> io::Result<Box<dyn InputFile>>;
 

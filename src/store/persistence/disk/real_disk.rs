@@ -121,6 +121,14 @@ impl Disk for RealDisk {
         Ok(Box::new(RealOutput(create_like(path, model)?)))
     }
 
+    fn append(&self, path: &Path) -> io::Result<Box<dyn OutputFile>> {
+        let file = OpenOptions::new().append(true).open(path)?;
+        if file.metadata()?.nlink() > 1 {
+            return Err(ErrorKind::TooManyLinks.into());
+        }
+        Ok(Box::new(RealOutput(file)))
+    }
+
     fn open(&self, path: &Path) -> io::Result<Box<dyn InputFile>> {
         // If somebody has put a pipe there, this must not wait for a writer.
         let flags = OFlags::NONBLOCK.bits() as i32;

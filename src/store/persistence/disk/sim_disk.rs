@@ -206,6 +206,13 @@ impl Disk for SimDisk {
         Ok(Box::new(SimWriter { disk: self.clone(), id, position: 0, pre_alloc: 0 }))
     }
 
+    fn append(&self, path: &Path) -> io::Result<Box<dyn OutputFile>> {
+        let state = self.0.lock();
+        let id = *state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
+        let position = state.file(path)?.live.len();
+        Ok(Box::new(SimWriter { disk: self.clone(), id, position, pre_alloc: 0 }))
+    }
+
     fn open(&self, path: &Path) -> io::Result<Box<dyn InputFile>> {
         Ok(Box::new(SimInput(self.read(path)?)))
     }

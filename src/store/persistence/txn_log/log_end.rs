@@ -241,6 +241,13 @@ impl LogReader {
         Ok(is_flipped_bit(self.bytes(payload, head.length)?, head.checksum))
     }
 
+    /// Whether the file ends with a whole record that lies after the unreadable one at `self.offset`.
+    pub(crate) fn has_later_record(&mut self) -> Result<bool, PersistenceError> {
+        let Some(end) = self.content_end(self.offset)? else { return Ok(false) };
+        let end = self.mark_before(end)?.map_or(end, |(position, _)| position);
+        Ok(self.record_before(end, self.offset)?.is_some() && !self.is_written_now()?)
+    }
+
     /// The start of the whole record that ends at `end`, if there is one after `floor`.
     fn record_before(&mut self, end: u64, floor: u64) -> Result<Option<u64>, PersistenceError> {
         /// A client can make its data look like many heads of the same record.

@@ -90,6 +90,12 @@ impl LogTail {
         self.reader.end()
     }
 
+    /// Called after `check_end`. Whether whole records follow a hole. A power failure can leave a batch
+    /// so, but a disk that has lost a sector leaves the same.
+    pub fn ends_at_hole(&mut self) -> Result<bool, PersistenceError> {
+        Ok(self.reader.is_torn && self.reader.has_later_record()?)
+    }
+
     /// False if the header is not there yet.
     fn skip_header(&mut self) -> Result<bool, PersistenceError> {
         let head = self.reader.bytes(0, FILE_HEADER_BYTES as usize)?;
