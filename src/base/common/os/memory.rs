@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use rustix::process::{Resource, getrlimit};
+
 use super::answer::Answer;
 use super::cgroup;
+use super::process::Process;
 use super::procfs::{self, Fields};
 
 /// The names in one version of control groups.
@@ -28,9 +31,12 @@ const VERSIONS: [Version; 2] = [
     },
 ];
 
-/// The bytes that this process can still allocate.
+/// The bytes that this process can still allocate, also under `ulimit -v`.
 pub fn free_bytes() -> Answer<u64> {
-    Memory::read(Path::new("/")).free_bytes
+    let free_bytes = Memory::read(Path::new("/")).free_bytes;
+    let Some(limit_bytes) = getrlimit(Resource::As).current else { return free_bytes };
+    let used_bytes = Process::own().status().virtual_bytes().unwrap_or(0);
+    lower(free_bytes, Ok(limit_bytes.saturating_sub(used_bytes)))
 }
 
 /// The bytes that this process may have in all.
