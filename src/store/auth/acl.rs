@@ -170,7 +170,7 @@ fn is_text(id: &str) -> bool {
 
 /// The longest ACL, both as sent and as stored. Each request for a node checks all entries of its
 /// ACL, with the tree locked. Java has no limit.
-const ACL_ENTRIES_MAX: usize = 1000;
+pub const ACL_ENTRIES_MAX: usize = 1000;
 /// Up to this number entries are compared with each other; longer lists use a lookup.
 const COMPARED_ENTRIES_MAX: usize = 16;
 

@@ -12,7 +12,7 @@ mod provider_registry;
 mod sasl;
 mod x509;
 
-pub use acl::{AclPolicy, client_infos, redact_digest_ids, user_names};
+pub use acl::{ACL_ENTRIES_MAX, AclPolicy, client_infos, redact_digest_ids, user_names};
 pub use authentication_helper::AuthenticationHelper;
 pub use digest::{DigestAlgorithm, DigestAuthenticationProvider};
 pub use ensemble::EnsembleAuthenticationProvider;
