@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
@@ -101,5 +102,7 @@ fn draw(lines: &[Line], marks: Vec<Line>, path: &Path) -> Result {
         rows.push(line.clone());
     }
     rows.extend(marks);
-    fs::write(path, diagram::svg(&rows)).map_err(at(path))
+    // It shows paths and values, as the private trace does.
+    let file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
+    file.and_then(|mut file| file.write_all(diagram::svg(&rows).as_bytes())).map_err(at(path))
 }

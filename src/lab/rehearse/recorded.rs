@@ -11,6 +11,7 @@ use super::data_files::Directories;
 use super::report::Findings;
 use super::resources;
 use crate::compare::launch::side::Side;
+use crate::compare::recording::MEMORY_FACTOR;
 use crate::compare::recording::replay::replay_on_both;
 use crate::compare::recording::script::{Replay, replay_of};
 use crate::compare::recording::{End, RecordingReader};
@@ -19,8 +20,6 @@ use crate::persistence::LogTail;
 use crate::persistence::real_disk::RealDisk;
 use crate::proto::{OpCode, Zxid};
 
-/// The script and the answers of both sides are in memory, at up to this many times the file's size.
-const MEMORY_FACTOR: u64 = 10;
 /// How many transactions of others may lie between a session's creation and its first reply.
 const LEAD_TXNS: i64 = 100_000;
 /// The deliberate differences in which zabkeeper refuses nothing that a client can rely on in Java.

@@ -8,9 +8,9 @@ use std::time::Instant;
 use anyhow::{Context, ensure};
 use clap::{Args, ValueEnum, value_parser};
 
+use super::files::write;
 use super::output::{print, print_line};
-use super::report::write;
-use crate::common::text::properties;
+use crate::common::text::{properties, text_file};
 use crate::compare::faults::case::{Case, Kind};
 use crate::compare::faults::catalog;
 use crate::compare::faults::runner::{Ensemble, Runner};
@@ -147,7 +147,8 @@ fn runner(args: &FaultsArgs) -> anyhow::Result<Runner> {
     let mut given = BTreeMap::new();
     if let Some(path) = &args.conf {
         let name = || path.display().to_string();
-        given = properties::load(&fs::read(path).with_context(name)?).with_context(name)?;
+        given = properties::load(&text_file::read_bytes(path, text_file::BYTES_MAX)?)
+            .with_context(name)?;
     }
     given.extend(args.set.clone());
     let settings = Settings::new(given)?;

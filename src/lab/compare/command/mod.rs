@@ -2,6 +2,7 @@
 
 mod data_dirs;
 mod faults;
+mod files;
 mod operators;
 mod output;
 mod playing;

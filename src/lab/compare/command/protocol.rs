@@ -7,8 +7,9 @@ use anyhow::{Result, bail};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 
+use super::files::write;
 use super::playing::{NamedSide, Playing, implementation, quoted};
-use super::report::{publish, write};
+use super::report::publish;
 use crate::compare::launch::Implementation;
 use crate::compare::launch::side::SideInfo;
 use crate::compare::launch::side_spec::ServerSpec;

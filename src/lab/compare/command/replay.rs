@@ -6,6 +6,7 @@ use std::time::Instant;
 use anyhow::{Context, ensure};
 use clap::Args;
 
+use super::files::check_fits;
 use super::output::print;
 use super::report::publish;
 use super::sides::SidesArgs;
@@ -13,7 +14,7 @@ use crate::compare::launch::Setup;
 use crate::compare::launch::side_spec::side_info;
 use crate::compare::recording::replay::{AS_RECORDED_PERCENT, Replayed, replay_on_both};
 use crate::compare::recording::script::{Replay, replay_of};
-use crate::compare::recording::{End, RecordingReader};
+use crate::compare::recording::{End, MEMORY_FACTOR, RecordingReader};
 use crate::compare::report::{Difference, Report, Row};
 use crate::compare::script::{Action, Script};
 use crate::compare::verdict::difference;
@@ -60,6 +61,7 @@ const STEPS_SHOWN: usize = 20;
 /// Returns true if all differences are explained.
 pub(super) fn run(args: &ReplayArgs) -> anyhow::Result<bool> {
     let file = args.file.display().to_string();
+    check_fits(&args.file, MEMORY_FACTOR)?;
     let mut reader = RecordingReader::open(&args.file).with_context(|| file.clone())?;
     let replay = replay_of(reader.by_ref()).with_context(|| file.clone())?;
     if let Some(End::Torn(bytes)) = reader.end() {

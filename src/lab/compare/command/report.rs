@@ -7,9 +7,12 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use serde_json::Value;
 
+use super::files::{check_fits, write};
 use super::output::print;
-use crate::common::os::console;
 use crate::compare::report::{Report, page, table};
+
+/// Parsed JSON takes up to this many times its length.
+const JSON_MEMORY_FACTOR: u64 = 32;
 
 /// Options of `report`.
 #[derive(Debug, Clone, Args)]
@@ -70,16 +73,9 @@ pub(super) fn write_json(report: &Report, path: &Path) -> anyhow::Result<()> {
 }
 
 fn read_json(path: &Path) -> anyhow::Result<Value> {
+    check_fits(path, JSON_MEMORY_FACTOR)?;
     let text = fs::read_to_string(path).with_context(|| path.display().to_string())?;
     serde_json::from_str(&text).with_context(|| path.display().to_string())
-}
-
-/// Writes a file; "-" is standard output.
-pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
-    if path == Path::new("-") {
-        return Ok(console::print(text)?);
-    }
-    fs::write(path, text).with_context(|| path.display().to_string())
 }
 
 #[cfg(test)]

@@ -1,15 +1,18 @@
 //! `compare story`: plays text files on both sides.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 
+use super::files::write;
 use super::output::{print, print_line};
 use super::playing::{Playing, TIMEOUT_S, WrongArguments, implementation, quoted};
-use super::report::{write, write_json};
+use super::report::write_json;
+use crate::common::os::atomic_file::write_atomically;
 use crate::common::text::table::aligned;
 use crate::common::text::text_file;
 use crate::compare::launch::Implementation;
@@ -192,7 +195,10 @@ fn check(args: &StoryArgs, stories: &[Loaded], can_trace: bool) -> Result<()> {
         );
     }
     args.keep.iter().try_for_each(|dir| {
-        fs::create_dir(dir).with_context(|| format!("--keep {}", dir.display()))
+        fs::DirBuilder::new()
+            .mode(0o700)
+            .create(dir)
+            .with_context(|| format!("--keep {}", dir.display()))
     })
 }
 
@@ -229,10 +235,10 @@ fn record(playing: &mut Playing<'_>, left: &Implementation, loaded: &Loaded) -> 
         bail!("{name} is not recorded: {}: {}", violation.step, violation.what);
     }
     let side = SideInfo::started(left);
-    write(
-        &loaded.record_path,
-        &format!("# Recorded from {} {}.\n{}", side.name, side.version, run.outcome),
-    )?;
+    let text = format!("# Recorded from {} {}.\n{}", side.name, side.version, run.outcome);
+    // A full disk must not cost the earlier record.
+    write_atomically(&loaded.record_path, |out| out.write_all(text.as_bytes()))
+        .with_context(|| loaded.record_path.display().to_string())?;
     print_line(format_args!(
         "{}: {} steps and trees",
         loaded.record_path.display(),

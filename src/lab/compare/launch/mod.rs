@@ -12,6 +12,7 @@ use std::fmt;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -456,7 +457,7 @@ fn claim_port() -> Result<Port, LaunchError> {
     Port::claim().map_err(|e| LaunchError::Io("a free port".into(), e))
 }
 
-/// Creates a new temporary directory.
+/// Creates a new temporary directory. It is private, because a replay puts users' data there.
 pub fn fresh_dir() -> Result<PathBuf, LaunchError> {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let io = |path: &Path, error| LaunchError::Io(path.display().to_string(), error);
@@ -464,7 +465,7 @@ pub fn fresh_dir() -> Result<PathBuf, LaunchError> {
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let name = format!("zabkeeper-compare-{}-{number}", std::process::id());
         let dir = std::env::temp_dir().join(name);
-        match fs::create_dir(&dir) {
+        match fs::DirBuilder::new().mode(0o700).create(&dir) {
             Ok(()) => return Ok(dir),
             // An earlier process with the same number has left it behind.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}

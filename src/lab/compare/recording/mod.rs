@@ -39,6 +39,8 @@ pub const VERSION: u32 = 1;
 pub const FRAME_BYTES_MAX: usize = 256 << 20;
 /// The longest payload of a record.
 const PAYLOAD_BYTES_MAX: u64 = (FRAME_BYTES_MAX as u64) + 64 * 1024;
+/// A replay holds the script and the answers of both sides, at up to this many times the file's size.
+pub const MEMORY_FACTOR: u64 = 10;
 
 /// The kind of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

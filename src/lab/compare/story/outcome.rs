@@ -4,12 +4,14 @@
 
 use std::fmt;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
 use super::model::{Story, TREE_STEP};
 use crate::compare::protocol::Recording;
 
 const PREFIX: &str = "  |";
+/// Far more than a story gives within its limit of messages. A line may take 200 bytes in memory.
+const LINES_MAX: usize = 500_000;
 
 /// One run of a story on one side.
 #[derive(Debug, Clone)]
@@ -70,6 +72,7 @@ impl Outcome {
 
     /// Reads what `Display` has written.
     pub fn parse(text: &str) -> Result<Outcome> {
+        ensure!(text.lines().count() <= LINES_MAX, "it has more than {LINES_MAX} lines");
         let mut observations = Vec::<Observation>::new();
         for line in text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#')) {
             match line.strip_prefix(PREFIX) {

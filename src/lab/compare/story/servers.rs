@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -123,7 +124,11 @@ impl<'a> Servers<'a> {
         let dir = match &side.keep {
             Some(dir) => std::path::absolute(dir)?,
             None => {
-                let dir = tempfile::TempDir::with_prefix("zabkeeper-story-")?.keep();
+                let dir = tempfile::Builder::new()
+                    .prefix("zabkeeper-story-")
+                    .permissions(fs::Permissions::from_mode(0o700))
+                    .tempdir()?
+                    .keep();
                 removal =
                     Some(Watchdog::start(Watchdog::command(REMOVAL).arg(&dir).process_group(0))?);
                 dir
