@@ -6,6 +6,7 @@
 mod addresses;
 mod admin_ports;
 mod backup;
+mod characters;
 mod command_line;
 mod connection;
 mod damage;

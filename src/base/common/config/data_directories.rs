@@ -9,10 +9,11 @@ use std::path::Path;
 
 use log::Level;
 
+use super::as_typed::as_utf_8;
 use super::error::ConfigError;
 use super::guards::swallowed_keys;
 use super::host_environment::HostEnvironment;
-use super::misreading::{IntendedValue, as_utf_8, shown};
+use super::misreading::{IntendedValue, shown, shown_as_read};
 use super::settings::Notes;
 use super::spelling::suggest_key;
 use crate::common::text::java_number::trim;
@@ -70,7 +71,7 @@ impl DataDirectories<'_> {
             warn(format!(
                 "{} counts as {}, where the data is: Java reads the file as ISO-8859-1, not UTF-8",
                 shown(&name),
-                shown(&in_java)
+                shown_as_read(&in_java)
             ));
             name = in_java;
         } else if name != written {
@@ -78,7 +79,7 @@ impl DataDirectories<'_> {
                 "{} counts as UTF-8. Java reads the file as ISO-8859-1, and would use {}. Both \
                  read {} alike",
                 shown(&name),
-                shown(&in_java),
+                shown_as_read(&in_java),
                 escape_value(&name)
             ));
         }

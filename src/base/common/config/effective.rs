@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::as_typed::{as_typed, full_width_hint};
 use super::config_option::{ConfigOption, Status};
 use super::jvm_properties;
 use super::maintenance_settings::OFF_WITH_JAVA_FAILOVER;
@@ -281,10 +282,17 @@ impl Report<'_> {
             .and_then(|option| {
                 Some(in_option_syntax(option, self.values.get(option.key)?.clone()))
             });
-        let value = effective_value.unwrap_or_else(|| Some(text.to_owned()));
-        let is_same = value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case(text));
-        let written = (!is_same).then(|| text.to_owned());
-        EffectiveOption { key: key.to_owned(), value, written, source, effect }
+        let text = as_typed(text);
+        // Either spelling of a directory may be the one with the data.
+        let is_directory = ["dataDir", "dataLogDir"].contains(&key);
+        let value = match effective_value {
+            Some(value) if is_directory => value,
+            Some(value) => value.as_deref().map(as_typed),
+            None => Some(text.clone()),
+        };
+        let is_same = value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case(&text));
+        let written = (!is_same).then_some(text);
+        EffectiveOption { key: as_typed(key), value, written, source, effect }
     }
 
     /// Compat: the file's parser reads these two, and then a class looks for the property. Returns
@@ -334,9 +342,10 @@ fn is_read_as_property(key: &str) -> bool {
 }
 
 fn unknown(key: &str) -> Effect {
-    Effect::Mistake(match suggest_key(key) {
-        Some(meant) => format!("unknown; did you mean {meant}?"),
-        None => "unknown, without effect".to_owned(),
+    Effect::Mistake(match (full_width_hint(key), suggest_key(key)) {
+        (Some(hint), _) => format!("unknown, without effect: {hint}"),
+        (None, Some(meant)) => format!("unknown; did you mean {meant}?"),
+        (None, None) => "unknown, without effect".to_owned(),
     })
 }
 

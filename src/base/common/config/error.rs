@@ -1,5 +1,6 @@
 //! The reason why a configuration is refused, with Java's message and exit code for it.
 
+use super::as_typed::as_typed;
 use crate::common::os::exit_code::ExitCode;
 
 /// The source of the error. Each has its own way out of Java's `QuorumPeerMain.main`.
@@ -31,20 +32,24 @@ pub struct ConfigError {
 pub const USAGE: &str = "Usage: zabkeeper server configfile | port datadir [ticktime] [maxcnxns]";
 
 impl ConfigError {
+    fn new(kind: ConfigErrorKind, message: &str) -> Self {
+        Self { kind, message: as_typed(message) }
+    }
+
     pub(crate) fn config(message: impl Into<String>) -> Self {
-        Self { kind: ConfigErrorKind::Config, message: message.into() }
+        Self::new(ConfigErrorKind::Config, &message.into())
     }
 
     pub(crate) fn member(message: impl Into<String>) -> Self {
-        Self { kind: ConfigErrorKind::Member, message: message.into() }
+        Self::new(ConfigErrorKind::Member, &message.into())
     }
 
     pub(crate) fn arguments(message: impl Into<String>) -> Self {
-        Self { kind: ConfigErrorKind::Arguments, message: message.into() }
+        Self::new(ConfigErrorKind::Arguments, &message.into())
     }
 
     pub(crate) fn unexpected(message: impl Into<String>) -> Self {
-        Self { kind: ConfigErrorKind::Unexpected, message: message.into() }
+        Self::new(ConfigErrorKind::Unexpected, &message.into())
     }
 
     /// Adds the name of the file to the message.

@@ -1,9 +1,11 @@
 //! Adds to a refusal what its reader cannot know: the line of the key that it names, what is odd
 //! about the value there, and a misspelt key that may be the cause. Pure.
 
+use super::as_typed::{as_typed, full_width_hint};
 use super::error::ConfigError;
 use super::misreading::IntendedValue;
 use super::options::find;
+use super::secret::is_secret_key;
 use super::spelling::suggest_key;
 use crate::common::text::java_number::trim;
 use crate::common::text::properties::Entry;
@@ -20,14 +22,16 @@ pub(super) fn with_context(mut error: ConfigError, files: &[(String, Vec<Entry>)
         entries().rfind(|(_, entry)| !token.is_empty() && trim(&entry.key) == *token)
     };
     if let Some((path, entry)) = tokens.iter().find_map(line_of) {
-        let hints = IntendedValue::of(trim(&entry.value)).hints;
-        let hints: String = hints.iter().flat_map(|hint| ["; ", *hint]).collect();
+        let IntendedValue { text, hints } = IntendedValue::of(trim(&entry.value));
+        let full_width = full_width_hint(&text).filter(|_| !is_secret_key(&entry.key));
+        let hints = hints.into_iter().chain(full_width.as_deref());
+        let hints: String = hints.flat_map(|hint| ["; ", hint]).collect();
         context += &format!(" ({path}:{}{hints})", entry.line);
     }
     let misspelt = entries().find_map(|(path, entry)| {
         let key = Some(trim(&entry.key)).filter(|key| find(key).is_none())?;
         let meant = suggest_key(key).filter(|meant| tokens.contains(meant))?;
-        Some(format!(". {path}:{} has {key}: did you mean {meant}?", entry.line))
+        Some(format!(". {path}:{} has {}: did you mean {meant}?", entry.line, as_typed(key)))
     });
     context.extend(misspelt);
     error.message += &context;

@@ -3,6 +3,7 @@
 //! [`guards`](super::guards) and [`data_directories`](super::data_directories) decide where a
 //! warning is not enough.
 
+use super::as_typed::{as_typed, as_utf_8, full_width_hint};
 use super::config_option::ConfigOption;
 use super::secret::is_secret_key;
 use super::units::{DURATION, SIZE, parse_bytes, parse_ms};
@@ -76,14 +77,13 @@ impl IntendedValue {
     }
 }
 
-/// The text that was meant, if this one is UTF-8 that was read as ISO-8859-1.
-pub(super) fn as_utf_8(text: &str) -> Option<String> {
-    let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
-    String::from_utf8(bytes?).ok().filter(|meant| meant != text)
+/// A value for a message: as it was typed, in quotes and of a bounded length.
+pub(super) fn shown(text: &str) -> String {
+    shown_as_read(&as_typed(text))
 }
 
-/// A value for a message, in quotes and of a bounded length.
-pub(super) fn shown(text: &str) -> String {
+/// The same for a message about what Java makes of the characters.
+pub(super) fn shown_as_read(text: &str) -> String {
     format!("`{}`", text.chars().take(SHOWN_CHARS_MAX).collect::<String>().replace('\0', "\\0"))
 }
 
@@ -151,7 +151,8 @@ pub(super) fn misread(option: &ConfigOption, text: &str, counts: Option<&str>) -
         Some(value) if is_default => format!("as not set, so the default {value} applies"),
         Some(value) => format!("as {value}"),
     };
-    Some(format!("{} counts {counts}: expected {expected}{}", shown(text), evident.advice()))
+    let hint = full_width_hint(&evident.text).map(|hint| format!(". {hint}")).unwrap_or_default();
+    Some(format!("{} counts {counts}: expected {expected}{}{hint}", shown(text), evident.advice()))
 }
 
 fn misread_text(
@@ -174,10 +175,12 @@ fn misread_text(
         return Some(format!("{written} counts as {counts}{}", evident.advice()));
     }
     let meant = as_utf_8(text)?;
+    // Only the name of a file is likely to have such a character on purpose.
+    if let Some(hint) = full_width_hint(text).filter(|_| !is_secret && option.kind != "path") {
+        return Some(format!("{written}: {hint}"));
+    }
     let fix = if is_secret { "\\uXXXX escapes".to_owned() } else { escape_value(&meant) };
-    Some(format!(
-        "{written} is what counts: the file is read as ISO-8859-1, not UTF-8. Write {fix}"
-    ))
+    Some(format!("{written} is misread: the file is read as ISO-8859-1, not UTF-8. Write {fix}"))
 }
 
 #[cfg(test)]
@@ -230,7 +233,7 @@ mod tests {
         check("forceSync", "No", Some("yes"), "`No` counts as yes: expected yes or no");
         check("snapshot.compression.method", "gzip", None, "`gzip` counts as not set");
         check("ssl.keyStore.password", "\"geheim\"", None, "the value counts as it is");
-        check("ssl.keyStore.password", "geheim\u{c3}\u{a9}", None, "the value is what counts");
+        check("ssl.keyStore.password", "geheim\u{c3}\u{a9}", None, "the value is misread");
         assert_eq!(misread(find("preAllocSize").unwrap(), "010", Some("10")), None);
     }
 }

@@ -4,6 +4,7 @@
 //! [`options`] is the table of all keys, for the notes at the start and the documentation.
 
 mod admin_settings;
+mod as_typed;
 mod audit_settings;
 mod auth_settings;
 pub mod client_options;

@@ -10,6 +10,7 @@ use std::sync::LazyLock;
 
 use log::Level;
 
+use super::as_typed::as_typed;
 use super::config_option::{ConfigOption, Status};
 use super::quorum_settings::QuorumSettings;
 use super::server_config::ServerConfig;
@@ -135,7 +136,7 @@ pub(crate) fn notes(
         }
     }
     let line = |level, text, names: &[&str]| {
-        (!names.is_empty()).then(|| (level, format!("{text}: {}", names.join(", "))))
+        (!names.is_empty()).then(|| (level, format!("{text}: {}", as_typed(&names.join(", ")))))
     };
     [
         line(Level::Info, "Settings of ensembles, without effect in standalone mode", &ensemble),

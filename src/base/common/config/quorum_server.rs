@@ -240,7 +240,8 @@ fn parse_client(line: &str, client: &str) -> Result<HostPort, ConfigError> {
 }
 
 fn parse_port(host: &str, text: &str) -> Result<u16, ConfigError> {
-    let wrong = || format!("Address unresolved: {host}:{text}: the port {text:?} is not a number");
+    let wrong =
+        || format!("Address unresolved: {host}:{text}: the port \"{text}\" is not a number");
     let port = parse_int(text).ok_or_else(|| ConfigError::config(wrong()))?;
     u16::try_from(port).map_err(|_| ConfigError::member(format!("port out of range:{port}")))
 }
