@@ -32,8 +32,8 @@ Prints, depth by depth, the subtrees whose sizes differ between two snapshots.
 Example:
   zabkeeper snapshot-comparer -l snapshot.1a4 -r snapshot.9f2 -b 1000000 -n 100
 
-Exit codes: 0 compared, whether or not they differ; 1 not a readable snapshot or not a
-number; 2 wrong usage.
+Exit codes: 0 compared, whether or not they differ; 1 a damaged or unreadable snapshot,
+or not a number; 2 wrong usage.
 ";
 
 /// Java's, for mistakes.
@@ -83,8 +83,8 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
     let (is_debug, is_interactive) = (line.has_option("d"), line.has_option("i"));
     out.println(format_args!("Successfully parsed options!"));
     out.flush();
-    let left = TreeInfo::load(Path::new(line.required("l")), out)?;
-    let right = TreeInfo::load(Path::new(line.required("r")), out)?;
+    let (left, is_left_sound) = TreeInfo::load(Path::new(line.required("l")), out)?;
+    let (right, is_right_sound) = TreeInfo::load(Path::new(line.required("r")), out)?;
     left.print(out);
     right.print(out);
     let mut comparer =
@@ -95,7 +95,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         comparer.compare_all();
     }
     comparer.out.println(format_args!("All layers compared."));
-    Ok(ExitCode::ExecutionFinished)
+    Ok(super::snapshot_file::exit_code(is_left_sound && is_right_sound))
 }
 
 /// A node, with the sums over all nodes below it.
@@ -118,7 +118,8 @@ struct TreeInfo {
 }
 
 impl TreeInfo {
-    fn load(path: &Path, out: &mut Output) -> Result<TreeInfo, ToolError> {
+    /// Also returns whether the checksum is right.
+    fn load(path: &Path, out: &mut Output) -> Result<(TreeInfo, bool), ToolError> {
         let begin = Instant::now();
         let snapshot = SnapshotFile::load(path)?;
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -130,7 +131,7 @@ impl TreeInfo {
         let seconds = begin.elapsed().as_secs_f64();
         out.println(format_args!("Processed data tree in {seconds:.6} seconds"));
         out.flush();
-        Ok(info)
+        Ok((info, snapshot.is_sound))
     }
 
     #[expect(clippy::expect_used, reason = "a walk leaves only nodes that it has entered")]

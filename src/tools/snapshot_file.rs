@@ -1,7 +1,8 @@
 //! A snapshot in memory, for the tools that print one: `SnapStream.getInputStream`,
 //! `FileSnap.deserialize`, and the walk that they share.
 //!
-//! As in Java, a snapshot with a wrong checksum is printed. Here a warning comes with it.
+//! As in Java, a snapshot with a wrong checksum is printed. Here a warning comes with it, and the
+//! tool fails at its end.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -9,6 +10,7 @@ use std::path::Path;
 
 use super::ToolError;
 use crate::common::hash_order;
+use crate::common::os::exit_code::ExitCode;
 use crate::common::progress::Progress;
 use crate::jute::{Input, Jute};
 use crate::persistence::{SnapReader, StreamMode};
@@ -28,6 +30,8 @@ pub(super) struct SnapshotFile {
     pub tree: DataTree,
     /// The sessions with their timeouts in ms, in the order in which Java prints them.
     pub sessions: Vec<(SessionId, i32)>,
+    /// Whether its checksum is right.
+    pub is_sound: bool,
 }
 
 impl SnapshotFile {
@@ -49,11 +53,17 @@ impl SnapshotFile {
         let sessions = read_sessions(&mut stream).map_err(|error| at_path(&error))?;
         let options = TreeOptions { digest_enabled: false, ..TreeOptions::default() };
         let tree = DataTree::load(options, &mut stream).map_err(|error| at_path(&error))?;
-        if let Err(error) = stream.check_seal_integrity() {
+        let seal = stream.check_seal_integrity();
+        if let Err(error) = &seal {
             eprintln!("{}: {error}: a server would not load this snapshot", path.display());
         }
-        Ok(SnapshotFile { tree, sessions })
+        Ok(SnapshotFile { tree, sessions, is_sound: seal.is_ok() })
     }
+}
+
+/// The exit code of a tool that has printed snapshots. What a damaged one holds may be wrong.
+pub(super) fn exit_code(are_sound: bool) -> ExitCode {
+    if are_sound { ExitCode::ExecutionFinished } else { ExitCode::UnexpectedError }
 }
 
 /// Reads the header and the sessions.

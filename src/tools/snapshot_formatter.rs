@@ -29,7 +29,7 @@ Prints the nodes and sessions of a snapshot, compressed or not.
 Example:
   zabkeeper snapshot-formatter -d data/version-2/snapshot.1a4
 
-Exit codes: 0 printed, 1 not a readable snapshot, 2 wrong usage or no such file.
+Exit codes: 0 printed, 1 a damaged or unreadable snapshot, 2 wrong usage or no such file.
 ";
 
 /// Java's, for mistakes.
@@ -63,7 +63,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         let name_zxid = zxid_from_name(&name, SNAPSHOT_FILE_PREFIX).unwrap_or(Zxid::NONE);
         print_details(&snapshot, dumps_data, name_zxid, out);
     }
-    Ok(ExitCode::ExecutionFinished)
+    Ok(super::snapshot_file::exit_code(snapshot.is_sound))
 }
 
 /// `ZKUtil.validateFileInput`.

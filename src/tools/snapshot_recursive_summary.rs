@@ -21,7 +21,7 @@ are counted; 0 prints all.
 Example:
   zabkeeper snapshot-recursive-summary data/version-2/snapshot.1a4 / 2
 
-Exit codes: 0 printed, 1 not a readable snapshot or no such node, 2 wrong usage.
+Exit codes: 0 printed, 1 a damaged or unreadable snapshot, or no such node, 2 wrong usage.
 ";
 
 /// Java's, for mistakes.
@@ -55,7 +55,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         out.println(format_args!("{tab}   data: {}", line.bytes));
     }
     out.println(format_args!(""));
-    Ok(ExitCode::ExecutionFinished)
+    Ok(super::snapshot_file::exit_code(snapshot.is_sound))
 }
 
 struct Line {

@@ -40,10 +40,10 @@ usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zxid>)
 const EXAMPLES: &str = "
 Examples:
   zabkeeper txn-log-toolkit data/version-2/log.100000001
-  zabkeeper txn-log-toolkit --verify data/version-2/log.100000001
+  zabkeeper txn-log-toolkit --verify data/version-2/log.*
 
-Exit codes: 0 done; 1 wrong usage, an unreadable log, or damage found by --verify. As in Java,
-a failed --chop prints its error and ends with 0.
+Exit codes: 0 done; 1 wrong usage, an unreadable log, damage found by --verify, a failed --chop,
+or a copy of --recover that no server can read.
 ";
 
 const fn option(short: &'static str, long: &'static str) -> CliOption {
@@ -89,15 +89,18 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
             });
         }
     };
-    check_readable(log)?;
     if !verify.is_empty() {
-        return super::txn_log_verifier::verify(log, out);
+        return verify_all(&line.args, out);
     }
-    if let (true, Some(zxid)) = (line.has_option("c"), line.value("z")) {
+    check_readable(log)?;
+    if let Some(other) = line.args.get(1).filter(|_| line.has_option("c") || line.has_option("r")) {
+        return Err(ToolError::unexpected(format!("{other} would be ignored. Name one log")));
+    }
+    if line.has_option("c") {
+        let zxid = line.value("z").ok_or_else(|| ToolError::unexpected("-c needs -z ZXID"))?;
         let number = java_number::decode_long(zxid).filter(|zxid| *zxid >= 0);
         let message = || ToolError::unexpected(format!("{zxid} is no zxid"));
-        chop_log(log, Zxid(number.ok_or_else(message)?), out)?;
-        return Ok(ExitCode::ExecutionFinished);
+        return chop_log(log, Zxid(number.ok_or_else(message)?), out);
     }
     let toolkit = TxnLogToolkit {
         log,
@@ -106,6 +109,16 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         is_forced: line.has_option("y"),
     };
     toolkit.dump(out, &mut Scanner::new(std::io::stdin().lock()))
+}
+
+fn verify_all(logs: &[String], out: &mut Output) -> Result<ExitCode, ToolError> {
+    let mut worst = ExitCode::ExecutionFinished;
+    for log in logs.iter().map(Path::new) {
+        check_readable(log)?;
+        let code = super::txn_log_verifier::verify(log, out)?;
+        worst = if code == ExitCode::ExecutionFinished { worst } else { code };
+    }
+    Ok(worst)
 }
 
 /// Java's error for a missing log.
@@ -124,18 +137,18 @@ fn copy_name(log: &Path, suffix: &str) -> String {
     format!("{}{suffix}", log.file_name().unwrap_or_default().to_string_lossy())
 }
 
-/// Compat: reports a failure on standard output, with exit code 0.
-fn chop_log(log: &Path, zxid: Zxid, out: &mut Output) -> Result<(), ToolError> {
+/// Compat: reports a failure on standard output. Java's exit code is 0 even then.
+fn chop_log(log: &Path, zxid: Zxid, out: &mut Output) -> Result<ExitCode, ToolError> {
     let mut chopped = NewFile::create(log, &copy_name(log, &format!(".chopped{}", zxid.0)))?;
     match chop(log, &mut chopped, zxid, out) {
-        Ok(true) => chopped.finish()?,
+        Ok(true) => return Ok(chopped.finish().map(|()| ExitCode::ExecutionFinished)?),
         Ok(false) => {
             let name = copy_name(log, "");
             out.println(format_args!("Got exception: Failed to chop {name}"));
         }
         Err(error) => out.println(format_args!("Got exception: {error}")),
     }
-    Ok(())
+    Ok(ExitCode::UnexpectedError)
 }
 
 struct TxnLogToolkit<'a> {
@@ -151,8 +164,6 @@ struct Repairs {
     fixed: u64,
     /// The last transaction before the first undecodable one.
     unreadable_after: Option<Zxid>,
-    /// Whether Java's tool fails at one of them. It decodes only the transactions that it prints.
-    has_failed: bool,
 }
 
 impl TxnLogToolkit<'_> {
@@ -227,7 +238,7 @@ impl TxnLogToolkit<'_> {
                 chop_hint(&fixed_path, zxid)
             );
         }
-        Ok(match repairs.has_failed {
+        Ok(match repairs.unreadable_after.is_some() {
             true => ExitCode::UnexpectedError,
             false => ExitCode::ExecutionFinished,
         })
@@ -255,7 +266,6 @@ impl TxnLogToolkit<'_> {
                 out.flush();
                 eprintln!("The transaction at offset {} cannot be read: {error}", record.offset);
                 repairs.unreadable_after.get_or_insert(last_zxid);
-                repairs.has_failed |= is_shown;
                 return Ok(record.stored_checksum);
             }
         };

@@ -137,7 +137,7 @@ fn transactions_that_cannot_be_decoded_do_not_end_a_repair() {
     assert_eq!(tool(dir.path(), "txn-log-toolkit --verify log.1.fixed.chopped5").code, 0);
 }
 
-/// A wrong transaction with the right checksum. Java's tool copies it, and ends with 0, too.
+/// A wrong transaction with the right checksum. Java's tool copies it too, and ends with 0.
 #[test]
 fn a_copy_is_not_called_repaired_if_no_server_can_read_it() {
     let mut damaged = log();
@@ -147,7 +147,7 @@ fn a_copy_is_not_called_repaired_if_no_server_can_read_it() {
     damaged[start..start + 8].copy_from_slice(&i64::from(sum).to_be_bytes());
     let dir = directory(&vec![("log.1".to_owned(), damaged)]);
     let told = tool(dir.path(), "txn-log-toolkit -r -y log.1");
-    assert!(told.code == 0 && told.stdout.contains("with 0 fixed CRC error(s)"), "{told:?}");
+    assert!(told.code == 1 && told.stdout.contains("with 0 fixed CRC error(s)"), "{told:?}");
     for part in ["no server can read", "-c -z 0x5 log.1.fixed"] {
         assert!(told.stderr.contains(part), "{part}: {told:?}");
     }
@@ -241,6 +241,32 @@ fn a_snapshot_with_a_wrong_checksum_is_shown_and_told() {
     snapshot[at] = b'N';
     let dir = directory(&vec![("snapshot.f".to_owned(), snapshot)]);
     let told = tool(dir.path(), "snapshot-formatter -d snapshot.f");
-    assert!(told.code == 0 && told.stdout.ends_with("Last zxid: 0xf\n"), "{told:?}");
+    assert!(told.code == 1 && told.stdout.ends_with("Last zxid: 0xf\n"), "{told:?}");
     assert!(told.stderr.contains("snapshot.f: CRC corruption"), "{told:?}");
+}
+
+#[test]
+fn a_tool_that_has_not_done_its_work_fails() {
+    let mut snapshot = stored("golden/storage/plain/snapshot.f");
+    let at = snapshot.windows(3).position(|bytes| bytes == b"new").unwrap();
+    snapshot[at] = b'N';
+    let files = [("log.1", log()), ("log.2", damaged_log()), ("snapshot.f", snapshot)];
+    let dir = directory(&files.map(|(name, bytes)| (name.to_owned(), bytes)).into());
+    let before = names(dir.path());
+    for (line, part) in [
+        ("txn-log-toolkit -c -z 0x99 log.1", "Failed to chop"),
+        ("txn-log-toolkit -c -z 9 log.2", "CRC"),
+        ("txn-log-toolkit -c log.1", "needs -z"),
+        ("txn-log-toolkit -c -z 3 log.1 log.2", "log.2 would be ignored"),
+        ("txn-log-toolkit -ry log.1 log.2", "log.2 would be ignored"),
+        ("txn-log-toolkit --verify log.1 log.2", "log.2"),
+        ("snapshot-formatter snapshot.f", "CRC corruption"),
+        ("snapshot-recursive-summary snapshot.f / 1", "CRC corruption"),
+        ("snapshot-comparer -l snapshot.f -r snapshot.f -b 0 -n 0", "CRC corruption"),
+    ] {
+        let told = tool(dir.path(), line);
+        let is_named = told.stdout.contains(part) || told.stderr.contains(part);
+        assert!(told.code == 1 && is_named, "{line}: {told:?}");
+    }
+    assert_eq!(names(dir.path()), before);
 }

@@ -131,7 +131,6 @@ fn a_log_is_cut_after_a_transaction() {
             run("txn-log-toolkit -c -z 0x7 log.1"),
             run("txn-log-toolkit log.1.chopped7"),
             run("txn-log-toolkit --chop --zxid 010 log.1"),
-            run("txn-log-toolkit -c log.1.chopped7"),
         ],
     );
 }
