@@ -4,6 +4,7 @@
 //! [`verdict`] decides, without I/O. [`survey`] collects its facts from outside, as a client.
 
 pub mod attempts;
+pub mod connections;
 pub mod srvr;
 pub mod survey;
 pub mod verdict;

@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use zabkeeper_net::status::connections::Connection;
 use zabkeeper_net::status::verdict::short_version;
 
-use super::connections::{Connection, connections};
+use super::connections::connections;
 use crate::members::Member;
 use crate::proto::SessionId;
 

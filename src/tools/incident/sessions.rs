@@ -2,8 +2,9 @@
 
 use clap::Args;
 use serde_json::{Value, json};
+use zabkeeper_net::status::connections::Connection;
 
-use super::connections::{Connection, connections};
+use super::connections::connections;
 use super::table::{complain, plain, plain_json, table};
 use crate::ToolError;
 use crate::client::{ClientError, ZooKeeper, operation};
