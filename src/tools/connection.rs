@@ -2,6 +2,7 @@
 //!
 //! A flag wins over its variable, and that wins over the settings of Java's clients in
 //! `CLIENT_JVMFLAGS`. Credentials come only from files, because other users can read command lines.
+//! Those of the variables go only to the variable's servers: see [`LoginVariables`].
 
 use std::fmt;
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use super::{ToolError, connect_failure};
 use crate::client::{Security, ZooKeeper};
 use crate::common::config::client_options::{self as options, HEADING, TlsArgs};
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::config::login_variables::{LoginVariables, left_out_note};
 use crate::common::config::{SystemProperties, TlsSettings, parse_duration};
 use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
@@ -99,37 +101,6 @@ impl ConnectionArgs {
 
     /// The servers that the command has `named` in its own way, or else those of the flag or variable.
     pub(crate) fn servers(&self, named: Option<&Servers>) -> Result<Servers, ToolError> {
-        self.choose(named).inspect(|servers| self.warn_of_other_login(servers, HostPort::eq))
-    }
-
-    /// The same for named admin ports, of which only the hosts can be compared with the variable.
-    pub(crate) fn admin_servers(&self, named: &Servers) -> Result<Servers, ToolError> {
-        self.choose(Some(named)).inspect(|it| self.warn_of_other_login(it, |a, b| a.host == b.host))
-    }
-
-    /// The variables belong together, so their login is probably not meant for other servers.
-    pub(crate) fn warn_of_other_login(
-        &self,
-        servers: &Servers,
-        is_same: impl Fn(&HostPort, &HostPort) -> bool,
-    ) {
-        let Ok(Some(own)) = options::parsed_variable(options::SERVERS, Servers::from_str) else {
-            return;
-        };
-        if servers.hosts.iter().any(|host| own.hosts.iter().any(|own| is_same(own, host))) {
-            return;
-        }
-        for (flag, name) in [(&self.auth_file, options::AUTH_FILE), (&self.sasl, options::SASL)] {
-            if flag.is_none() && options::variable(name).is_some() {
-                eprintln!(
-                    "Warning: the login of {name} goes to {servers}, but {} is {own}",
-                    options::SERVERS
-                );
-            }
-        }
-    }
-
-    fn choose(&self, named: Option<&Servers>) -> Result<Servers, ToolError> {
         let servers = match (named, &self.servers) {
             (Some(_), Some(_)) => {
                 Err("the servers are named twice: leave out --servers".to_owned())
@@ -146,12 +117,39 @@ impl ConnectionArgs {
         self.servers.is_some() || options::variable(options::SERVERS).is_some()
     }
 
-    /// Reads the variables and the files. Kerberos may need a new start of the process, so call it
-    /// before any output.
-    pub(crate) fn load(&self) -> Result<Connector, ToolError> {
+    /// Reads the variables and the files, for connections to `servers`. Kerberos may need a new start
+    /// of the process, so call it before any output.
+    pub(crate) fn load(&self, servers: &Servers) -> Result<Connector, ToolError> {
         let settings = client_properties(CLIENT_VARIABLES, NO_FILE)?;
         self.prepare_kerberos(&settings);
-        self.load_with(&settings)
+        self.load_with(&settings, self.announce(LoginVariables::at(&servers.hosts), servers))
+    }
+
+    /// `LeftOut` only if a variable has a login that is not for `servers`.
+    pub(crate) fn login_variables(&self, servers: &Servers) -> LoginVariables {
+        match self.left_out_note(servers) {
+            Some(_) => LoginVariables::at(&servers.hosts),
+            None => LoginVariables::Apply,
+        }
+    }
+
+    /// Tells the user if a login is left out for `servers`.
+    pub(crate) fn announce(
+        &self,
+        variables: LoginVariables,
+        servers: &dyn fmt::Display,
+    ) -> LoginVariables {
+        if let Some(note) =
+            self.left_out_note(servers).filter(|_| variables == LoginVariables::LeftOut)
+        {
+            eprintln!("{note}");
+        }
+        variables
+    }
+
+    fn left_out_note(&self, servers: &dyn fmt::Display) -> Option<String> {
+        let (auth_file, sasl) = (self.auth_file.as_deref(), self.sasl.as_deref());
+        left_out_note(&servers.to_string(), &self.tls, auth_file, sasl)
     }
 
     /// The first half of [`ConnectionArgs::load`], for a caller with settings of its own.
@@ -166,11 +164,16 @@ impl ConnectionArgs {
     }
 
     /// The second half.
-    pub(crate) fn load_with(&self, settings: &SystemProperties) -> Result<Connector, ToolError> {
+    pub(crate) fn load_with(
+        &self,
+        settings: &SystemProperties,
+        variables: LoginVariables,
+    ) -> Result<Connector, ToolError> {
         let choice = self.tls.choice().map_err(ToolError::usage)?;
         let has_tls = choice.unwrap_or_else(|| settings.boolean(options::SECURE_PROPERTY, false));
-        let security = if has_tls { tls(&self.tls, settings)? } else { Security::default() };
-        let with_sasl = match options::file(self.sasl.as_deref(), options::SASL) {
+        let security =
+            if has_tls { tls(&self.tls, settings, variables)? } else { Security::default() };
+        let with_sasl = match variables.file(self.sasl.as_deref(), options::SASL) {
             Some(file) => Some(login(&security, &file, settings).map_err(ToolError::usage)?),
             None => with_login(&security, settings)
                 .and_then(|login| login.inspect_err(|warning| eprintln!("{warning}")).ok()),
@@ -178,14 +181,17 @@ impl ConnectionArgs {
         Ok(Connector {
             has_sasl: with_sasl.is_some(),
             security: with_sasl.unwrap_or(security),
-            auth: self.auth()?,
+            auth: self.auth(variables)?,
             timeout: self.timeout()?,
         })
     }
 
     /// Reads the auth file.
-    pub(crate) fn auth(&self) -> Result<Option<(String, String)>, ToolError> {
-        let file = options::file(self.auth_file.as_deref(), options::AUTH_FILE);
+    pub(crate) fn auth(
+        &self,
+        variables: LoginVariables,
+    ) -> Result<Option<(String, String)>, ToolError> {
+        let file = variables.file(self.auth_file.as_deref(), options::AUTH_FILE);
         file.as_deref().map(options::read_auth_file).transpose().map_err(ToolError::usage)
     }
 
@@ -198,15 +204,9 @@ impl ConnectionArgs {
     }
 }
 
-/// The refusal of a change that would ignore an argument. The variable may be left over from other
-/// work, and the argument may be the address that was meant.
-pub(crate) fn unused_argument(argument: &str, servers: impl fmt::Display) -> String {
-    format!(
-        "Nothing was changed: {argument} would be ignored, and the command would go to {servers}, \
-         from {}. Put quotes around a value with blanks, and name other servers first, with \
-         --servers HOST:PORT",
-        options::SERVERS
-    )
+/// The refusal of a change that would ignore a part of its line.
+pub(crate) fn ignored_part(part: &str, advice: &str) -> String {
+    format!("Nothing was changed: {part} would be ignored. {advice}")
 }
 
 impl Connector {
@@ -282,9 +282,13 @@ impl fmt::Display for Servers {
 }
 
 /// TLS with the files of flags and variables, and else with `zookeeper.ssl.*`.
-pub(crate) fn tls(args: &TlsArgs, settings: &SystemProperties) -> Result<Security, ToolError> {
+pub(crate) fn tls(
+    args: &TlsArgs,
+    settings: &SystemProperties,
+    variables: LoginVariables,
+) -> Result<Security, ToolError> {
     let settings = TlsSettings::of_client(settings).map_err(ToolError::usage)?;
-    let settings = args.apply(settings).map_err(ToolError::usage)?;
+    let settings = variables.tls_settings(args, settings).map_err(ToolError::usage)?;
     let hint = if settings.trust_store_location.is_none() { "TLS needs --ca FILE: " } else { "" };
     Security::tls(&settings).map_err(|error| ToolError::usage(format!("{hint}{error}")))
 }

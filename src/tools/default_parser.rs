@@ -31,6 +31,11 @@ impl CommandLine {
         CommandLine { options: Vec::new(), args: tokens.to_vec() }
     }
 
+    /// Adds an option with its value, as if it stood at the end.
+    pub(super) fn add_option(&mut self, short: &'static str, value: String) {
+        self.options.push((short, Some(value)));
+    }
+
     /// Whether the option with this short name was given.
     pub(super) fn has_option(&self, short: &str) -> bool {
         self.options.iter().any(|(name, _)| *name == short)

@@ -15,6 +15,7 @@ use super::output::Output;
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::config::TlsSettings;
 use crate::common::config::client_options::java_flags_ask_for_tls;
+use crate::common::config::login_variables::LoginVariables;
 use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
@@ -61,8 +62,9 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         out.complain("Warning: --auth-file and --sasl have no effect: a word has no session");
     }
     install_network(&STATUS_FLAGS);
-    let hosts = connection.servers(question.named.as_ref())?.hosts;
-    let security = security(&connection, &question, out)?;
+    let servers = connection.servers(question.named.as_ref())?;
+    let security = security(&connection, &servers, &question, out)?;
+    let hosts = servers.hosts;
     let timeout = connection.timeout()?.unwrap_or(SHORT_TIMEOUT);
     let (mut rows, mut errors) = (Vec::new(), Vec::new());
     let ask = move |server: &HostPort, word: &str| {
@@ -103,6 +105,7 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
 
 fn security(
     connection: &ConnectionArgs,
+    servers: &Servers,
     question: &Question<'_>,
     out: &mut Output,
 ) -> Result<Security, ToolError> {
@@ -110,12 +113,16 @@ fn security(
     let choice = flags.choice().map_err(ToolError::usage)?;
     let has_flags = flags.secure == Some(true) || flags.has_file();
     let is_asked = choice.unwrap_or_else(java_flags_ask_for_tls);
+    let with_options = || {
+        let variables = connection.announce(LoginVariables::at(&servers.hosts), servers);
+        connection::tls(flags, &settings()?, variables)
+    };
     match question.secure {
-        _ if has_flags => return connection::tls(flags, &settings()?),
+        _ if has_flags => return with_options(),
         Some(text) if java_number::parse_boolean(text) => {
             let mut tls = TlsSettings::of_client(&settings()?).map_err(ToolError::unexpected)?;
             if choice == Some(true) && tls.trust_store_location.is_none() {
-                return connection::tls(flags, &settings()?);
+                return with_options();
             }
             // Compat: by default this client does not check the server's host name.
             tls.hostname_verification &= !tls.fips_mode;
@@ -127,7 +134,7 @@ fn security(
         None if is_asked && question.is_javas => {
             out.complain("Warning: HOST PORT WORD uses no TLS: add `true`, or `false`");
         }
-        None if is_asked => return connection::tls(flags, &settings()?),
+        None if is_asked => return with_options(),
         _ => {}
     }
     Ok(Security::default())

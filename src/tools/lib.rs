@@ -19,6 +19,7 @@ mod error;
 mod first_session;
 mod four_letter_word_main;
 pub mod incident;
+mod inherited_acl;
 mod java_flags;
 pub mod leader;
 mod log_chopper;

@@ -7,7 +7,7 @@
 use serde_json::{Map, Value, json};
 
 use super::ToolError;
-use super::connection::{ConnectionArgs, Servers, unused_argument};
+use super::connection::{ConnectionArgs, Servers, ignored_part};
 use super::default_parser::{self, CliOption, CommandLine};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
@@ -66,15 +66,11 @@ pub(super) fn run(args: &[String], out: &mut Output) -> Result<ExitCode, ToolErr
         _ => return Err(wrong("Which server?")),
     };
     let servers = &connection.servers(named.as_ref())?;
-    let is_from_variable = named.is_none() && connection.servers.is_none();
-    if is_from_variable && let Some(option) = line.unused_option() {
-        return Err(ToolError::usage(unused_argument(&option, servers)));
-    }
-    if let Some(warning) = reconfig_options::repeated(&line) {
-        out.complain(&format!("Warning: {warning}"));
-    }
     let request = request(&line)?;
-    let mut zk = connection.load()?.session(servers)?;
+    if let Some(option) = line.unused_option().filter(|_| request.is_some()) {
+        return Err(ToolError::usage(ignored_part(&option, reconfig_options::REPEAT_ADVICE)));
+    }
+    let mut zk = connection.load(servers)?.session(servers)?;
     let answer = match &request {
         Some(request) => zk.reconfigure(request).map_err(|error| explained(&error, servers)),
         None => zk.get(CONFIG_NODE, false).map_err(ToolError::unexpected),

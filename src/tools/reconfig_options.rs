@@ -13,6 +13,9 @@ use crate::proto::{ServerId, Zxid};
 /// The options that name a change.
 const CHANGES: [&str; 4] = ["file", "members", "add", "remove"];
 
+/// [`request`] takes the first of a repeated option, so its callers refuse a second one.
+pub(super) const REPEAT_ADVICE: &str = "Give each option once, with commas between several servers";
+
 /// Why the options make no request.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum OptionError {
@@ -55,13 +58,6 @@ pub(super) fn request(line: &CommandLine) -> Result<Option<ReconfigRequest>, Opt
         },
         cur_config_id,
     }))
-}
-
-/// A warning if an option is given twice. As in Java, [`request`] takes the first.
-pub(super) fn repeated(line: &CommandLine) -> Option<String> {
-    let is_repeated = |option: &&str| line.option_names().filter(|name| name == option).count() > 1;
-    let option = CHANGES.into_iter().find(is_repeated)?;
-    Some(format!("Only the first -{option} counts: give it once, with commas between the servers"))
 }
 
 /// Finds what every leader would refuse, whatever the present members are.

@@ -68,9 +68,9 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 
 fn show(args: &Args) -> Result<u8, ToolError> {
     let mut out = Output::stdout()?;
-    let mut hosts = args.connection.servers(args.hosts.first())?.hosts;
-    hosts.extend(args.hosts.iter().skip(1).flat_map(|more| more.hosts.clone()));
-    let connector = args.connection.load()?;
+    let mut servers = args.connection.servers(args.hosts.first())?;
+    servers.hosts.extend(args.hosts.iter().skip(1).flat_map(|more| more.hosts.clone()));
+    let (connector, hosts) = (args.connection.load(&servers)?, servers.hosts);
     loop {
         // A probe of one server wants its present state.
         let ensemble = connector.survey(&hosts, !args.watch && hosts.len() > 1);

@@ -63,8 +63,8 @@ impl Shell {
     }
 
     /// Types this.
-    pub fn enter(&mut self, keys: &str) {
-        self.child.stdin.as_mut().unwrap().write_all(keys.as_bytes()).unwrap();
+    pub fn enter(&mut self, keys: &(impl AsRef<[u8]> + ?Sized)) {
+        self.child.stdin.as_mut().unwrap().write_all(keys.as_ref()).unwrap();
     }
 
     /// Waits until it has printed this text, after what was waited for before.

@@ -97,15 +97,17 @@ fn the_shell_skips_no_request_for_a_dry_run() {
 }
 
 #[test]
-fn the_password_of_the_variable_is_not_sent_in_plain_text_beside_javas_flag_for_tls() {
+fn a_password_is_not_sent_in_plain_text_beside_javas_flag_for_tls() {
     let (closed, file) = (Port::claim().unwrap(), tempfile::NamedTempFile::new().unwrap());
     fs::write(&file, "digest bob:secret").unwrap();
     let variables = [
         ("CLIENT_JVMFLAGS", "-Dzookeeper.client.secure=true"),
         ("ZABKEEPER_AUTH_FILE", file.path().to_str().unwrap()),
     ];
-    Outcome::of(&mut command(&format!("reload {}", closed.addr()), &variables))
-        .assert_wrong_usage("was not sent");
+    for flag in [String::new(), format!("--auth-file {}", file.path().display())] {
+        Outcome::of(&mut command(&format!("reload {} {flag}", closed.addr()), &variables))
+            .assert_wrong_usage("was not sent");
+    }
 }
 
 #[test]
@@ -226,11 +228,4 @@ fn a_mistake_does_not_reach_the_ensemble_of_a_leftover_variable() {
         );
     }
     assert_eq!(run(r#""$0" cli -q set /app x"#).err, format!("Target: {at}\n"));
-    let other = Port::claim().unwrap();
-    for line in ["cli --servers AT whoami", "export --servers AT", "diff AT AT"] {
-        let line = format!("\"$0\" {}", line.replace("AT", &at));
-        let warned = run(&format!("ZABKEEPER_SERVERS={} {line}", other.addr()));
-        assert!(warned.err.contains("the login of ZABKEEPER_AUTH_FILE goes to"), "{warned:?}");
-        assert!(!run(&line).err.contains("Warning"));
-    }
 }

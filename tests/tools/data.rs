@@ -75,7 +75,7 @@ fn check_values(server: &TestServer) {
     for (value, put) in [
         (&large[..], "put /a/b/v value --create"),
         (b"\xef\xbb\xbf two words\r\n\n", "put /a/b/v <value"),
-        (b"", "put /a/b/v - --create <value"),
+        (b"", "put /a/b/v - --create --allow-empty <value"),
         (b"\0\xff", "put /b/v value --if-version 2 --servers $ZABKEEPER_SERVERS/a"),
     ] {
         fs::write(server.dir().join("value"), value).unwrap();
@@ -127,13 +127,53 @@ fn the_manuals_edit_loses_no_value_to_a_mistake_or_to_another_writer() {
     run(&server, &overtaken).assert_refused("is not 0");
     run(&server, &edit).done();
     assert_eq!(run(&server, "zabkeeper get /app/config").done(), "98");
+}
 
-    let emptied = run(&server, "true | zabkeeper put /app/config");
-    assert!(emptied.code == Some(0) && emptied.err.contains("--refuse-empty"), "{emptied:?}");
-    assert!(!run(&server, "echo | zabkeeper put /app/a --create").err.contains("Warning"));
-    session(&server).set_acl("/app", &[Acl::new(perms::ALL, "ip", "127.0.0.1")], -1).unwrap();
-    let created = run(&server, "echo | zabkeeper put /app/b/c --create");
-    assert!(created.err.contains("/app/b/c is open to everybody, although /app is"), "{created:?}");
+#[test]
+fn an_empty_input_erases_a_value_only_on_request() {
+    for target in both_targets() {
+        let server = TestServer::start(*target, &Setup::default());
+        run(&server, "printf 8 | zabkeeper put /a --create; : >empty").done();
+        for options in ["", "--create", "--if-version 0", "empty", "- --refuse-empty"] {
+            let line = format!("zabkeeper get /none | zabkeeper put /a {options}");
+            run(&server, &line).assert_refused("the input is empty");
+        }
+        assert_eq!(run(&server, "zabkeeper get /a").done(), "8");
+        run(&server, "zabkeeper put /b empty --create --refuse-empty").assert_refused("is empty");
+        // The last three lose nothing.
+        for arguments in ["/a empty --allow-empty", "/a empty", "/b empty --create", "/b empty"] {
+            run(&server, &format!("zabkeeper put {arguments}")).done();
+        }
+        assert_eq!(run(&server, "zabkeeper get /a").done(), "");
+    }
+}
+
+#[test]
+fn put_creates_znodes_with_the_acl_of_their_nearest_ancestor() {
+    for target in both_targets() {
+        let server = TestServer::start(*target, &Setup::default());
+        let mut owner = session(&server);
+        owner.auth("digest", b"bob:secret").unwrap();
+        fs::write(server.dir().join("bob"), "digest bob:secret").unwrap();
+        let own = Acl::new(perms::ALL, "auth", "");
+        for (top, others) in [
+            ("/secrets", 0),
+            ("/masked", perms::CREATE | perms::READ),
+            ("/hidden", perms::CREATE),
+            ("/open", perms::ALL),
+        ] {
+            let acl = [own.clone(), Acl::new(others, "world", "anyone")];
+            owner.create(top, None, &acl, CreateMode::Persistent).unwrap();
+            let put = format!("echo v | zabkeeper put {top}/a/b --create");
+            if others != perms::ALL {
+                run(&server, &put).assert_refused(&format!("the ACL of {top},"));
+                assert!(owner.children(top, false).unwrap().is_empty());
+            }
+            run(&server, &format!("{put} --auth-file bob")).done();
+            let acls = ["", "/a", "/a/b"].map(|it| owner.acl(&format!("{top}{it}")).unwrap().0);
+            assert!(acls[1] == acls[0] && acls[2] == acls[0], "{acls:?}");
+        }
+    }
 }
 
 #[test]

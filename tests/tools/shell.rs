@@ -21,8 +21,13 @@ use crate::support::shell::Shell;
 /// No session of a one-shot command expires while the test runs.
 const SESSION_TICK_MS: u32 = 60_000;
 /// The starts of lines on standard error that Java has only in its log, or not at all.
-const OUR_LINES: &[&str] =
-    &["Cause: ", "Cannot connect to ", "Lost the connection to ", "Warning: ignoring the unknown "];
+const OUR_LINES: &[&str] = &[
+    "Cause: ",
+    "Cannot connect to ",
+    "Lost the connection to ",
+    "Warning: ignoring the unknown ",
+    "The ACL of ",
+];
 const CLASS: &str = "org.apache.zookeeper.ZooKeeperMain";
 
 #[test]

@@ -85,6 +85,25 @@ fn a_terminal_has_editing_completion_and_colours() {
 }
 
 #[test]
+fn ctrl_c_on_an_empty_line_ends_the_shell_and_a_line_in_another_encoding_is_refused() {
+    let server = TestServer::start(Target::Zabkeeper, &Setup::default());
+    let address = server.connect_string();
+    let mut shell = Shell::on_terminal(&address);
+    prompt(&mut shell, &address, 0);
+    // Two Chinese characters in GBK.
+    shell.enter(b"create /a \xd6\xd0\xce\xc4\r");
+    shell.wait_for("not valid UTF-8");
+    prompt(&mut shell, &address, 0);
+    shell.enter("ls /\r");
+    shell.wait_for("[zookeeper]");
+    prompt(&mut shell, &address, 1);
+    shell.enter("ls\x03");
+    prompt(&mut shell, &address, 1);
+    shell.enter("x\x7f\x03");
+    assert_eq!(shell.wait(), Some(130));
+}
+
+#[test]
 fn each_pasted_line_is_a_command() {
     let server = TestServer::start(Target::Zabkeeper, &Setup::default());
     let address = server.connect_string();

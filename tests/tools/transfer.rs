@@ -95,8 +95,11 @@ fn a_tree_goes_from_java_to_zabkeeper_and_back() {
     let (theirs, own) = (java.server.connect_string(), ours.server.connect_string());
     java.run_as("", "import sample").done();
     java.run(&format!("export | zabkeeper import --servers {own}")).done();
-    assert_eq!(java.run(&format!("diff {theirs} {own}")).done(), "");
-    ours.run(&format!("export /app | zabkeeper import --servers {theirs} --to /back")).done();
+    assert_eq!(java.run(&format!("diff {theirs} {own} --auth-file owner")).done(), "");
+    ours.run(&format!(
+        "export /app | zabkeeper import --servers {theirs} --auth-file owner --to /back"
+    ))
+    .done();
     assert_eq!(java.run(&format!("diff {theirs}/app {theirs}/back")).done(), "");
     assert_eq!(java.run("export /app").done(), FORMAT_1);
     java.run_as("", "export /app/secret/x").assert_refused("/app/secret/x is masked");
@@ -260,7 +263,7 @@ fn a_partial_restore_takes_few_transactions_and_keeps_the_kinds_of_nodes() {
     assert!(site.run(&secure).code != Some(0) && !empty.has("/app"), "TLS was asked for");
     assert_eq!(site.run(&format!("{restore} --json")).json()["nodes"]["created"], 1012);
     assert!(empty.has("/app") && empty.zk.last_zxid().0 < 20, "{}", empty.zk.last_zxid());
-    assert_eq!(site.run(&format!("diff {to}/app")).done(), "");
+    assert_eq!(site.run(&format!("diff {to}/app --auth-file owner")).done(), "");
     empty.zk.delete("/app/box/ttl", -1).unwrap();
     wait_until(TIMEOUT, || (!empty.has("/app/box")).then_some(())).expect("it is a container");
 }

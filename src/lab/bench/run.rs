@@ -364,7 +364,7 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
         ArgumentError("--warmup auto does not go with sessions that come back")
     );
     ensure!(
-        load.security.login().is_none() && load.security.auth_file.is_none(),
+        load.security.login(&load.servers).is_none() && load.security.auth_file.is_none(),
         ArgumentError("--auth-file or --sasl does not go with sessions that come back")
     );
     let servers = load.security.servers(&load.servers)?;
@@ -408,7 +408,7 @@ fn echo(args: &EchoArgs) -> anyhow::Result<Report> {
         }
     }
     if load.security.has_tls()
-        || load.security.login().is_some()
+        || load.security.login(&load.servers).is_some()
         || load.security.auth_file.is_some()
     {
         eprintln!(
@@ -522,7 +522,7 @@ fn parameters(workload: &str, load: &LoadArgs) -> Vec<(&'static str, Value)> {
         ("nodes", json!(load.nodes)),
         ("threads", json!(load.threads)),
         ("tls", json!(load.security.has_tls().then_some(true))),
-        ("sasl", json!(load.security.login().is_some().then_some(true))),
+        ("sasl", json!(load.security.login(&load.servers).is_some().then_some(true))),
     ]
 }
 

@@ -1,6 +1,7 @@
 //! The options for TLS and SASL towards the servers.
 
 use std::path::PathBuf;
+use std::sync::Once;
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -9,6 +10,7 @@ use super::argument_error::ArgumentError;
 use crate::client::{Endpoint, SaslOptions, Security};
 use crate::common::config::client_options::{self, TlsArgs, java_flags_ask_for_tls};
 use crate::common::config::jvm_flags::{CLIENT_VARIABLES, JvmFlags};
+use crate::common::config::login_variables::{LoginVariables, addresses, left_out_note};
 use crate::common::config::{TlsSettings, TlsSide};
 use crate::common::net::host_and_port::client_address;
 
@@ -51,21 +53,22 @@ impl SecurityArgs {
         self.tls_trust_store.is_some() || choice.unwrap_or_else(java_flags_ask_for_tls)
     }
 
-    /// The login configuration, if sessions are authenticated.
+    /// The login configuration, if sessions at these servers are authenticated.
     #[must_use]
-    pub fn login(&self) -> Option<PathBuf> {
-        client_options::file(self.sasl_login.as_deref(), client_options::SASL)
+    pub fn login(&self, servers: &str) -> Option<PathBuf> {
+        LoginVariables::at(&addresses(servers))
+            .file(self.sasl_login.as_deref(), client_options::SASL)
     }
 
     /// The options for TLS by the names that servers and Java's client have for them.
-    pub fn settings(&self) -> anyhow::Result<TlsSettings> {
+    fn settings(&self, variables: LoginVariables) -> anyhow::Result<TlsSettings> {
         if self.tls_trust_store.is_none() {
             let of_java =
                 TlsSettings::of_client(&JvmFlags::read(CLIENT_VARIABLES, Vec::new())?.system)?;
             return self
                 .tls
                 .choice()
-                .and_then(|_| self.tls.apply(of_java))
+                .and_then(|_| variables.tls_settings(&self.tls, of_java))
                 .map_err(anyhow::Error::msg);
         }
         let mut settings = TlsSettings::new(TlsSide::Client);
@@ -78,14 +81,24 @@ impl SecurityArgs {
     }
 
     /// Reads the files.
-    pub fn security(&self) -> anyhow::Result<Security> {
+    fn security(&self, servers: &str) -> anyhow::Result<Security> {
+        static NOTE: Once = Once::new();
+        let variables = LoginVariables::at(&addresses(servers));
+        if variables == LoginVariables::LeftOut
+            && let Some(note) = left_out_note(
+                servers,
+                &self.tls,
+                self.auth_file.as_deref(),
+                self.sasl_login.as_deref(),
+            )
+        {
+            NOTE.call_once(|| eprintln!("zabkeeper bench: {note}"));
+        }
         let mut security = Security::default();
         if self.has_tls() {
-            security = Security::tls(&self.settings()?).context("TLS")?;
+            security = Security::tls(&self.settings(variables)?).context("TLS")?;
         }
-        if let Some(file) =
-            client_options::file(self.auth_file.as_deref(), client_options::AUTH_FILE)
-        {
+        if let Some(file) = variables.file(self.auth_file.as_deref(), client_options::AUTH_FILE) {
             let (scheme, credentials) = client_options::read_auth_file(&file).map_err(|why| {
                 anyhow::Error::new(ArgumentError("no usable auth file")).context(why)
             })?;
@@ -93,14 +106,14 @@ impl SecurityArgs {
                 security = security.with_auth(scheme, credentials);
             }
         }
-        let Some(file) = &self.login() else { return Ok(security) };
+        let Some(file) = &self.login(servers) else { return Ok(security) };
         let options = SaslOptions { service: self.sasl_service.clone(), ..SaslOptions::default() };
         security.with_sasl_options(file, options).context("SASL")
     }
 
     /// Resolves `host:port,…`, with the first address of each name.
     pub fn servers(&self, servers: &str) -> anyhow::Result<Vec<Endpoint>> {
-        let security = self.security()?;
+        let security = self.security(servers)?;
         let mut found = Vec::new();
         for server in server_names(servers) {
             let place = client_address(server).map_err(|_| ArgumentError("not host:port"));

@@ -121,7 +121,7 @@ impl Restore<'_> {
                 "{servers}: a backup has whole paths. Leave out the chroot, and begin --subtree with it"
             )));
         }
-        let connector = args.connection.load()?;
+        let connector = args.connection.load(&servers)?;
         let tree = self.load_tree(report.out)?;
         if tree.node(path).is_none() {
             return Err(ToolError::unexpected(format!(

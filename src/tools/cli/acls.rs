@@ -7,7 +7,8 @@ use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::nodes::{acl, path, version};
 use super::report::Format;
-use super::{subtree, texts};
+use super::subtree::{self, Skipped};
+use super::texts;
 use crate::default_parser::CommandLine;
 use crate::proto::{Acl, ClientInfo, Code};
 
@@ -46,16 +47,24 @@ pub(super) fn set_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(
         }
         return Ok(());
     }
-    subtree::visit(context.zk, path(line), false, |path| {
-        match context.zk.set_acl(path, &acl, version) {
-            // Compat: Java goes on, and prints the errors in one line.
-            Err(CallError::Keeper(error)) if !context.report.is_strict => {
-                context.report.out.print(format_args!("{}", error.message()));
-            }
-            result => drop(result?),
+    let Skipped { nodes, listing } = subtree::set_acl(context.zk, path(line), &acl, version)?;
+    for (_, error) in &nodes {
+        // Compat: Java prints the errors in one line.
+        if let CallError::Keeper(error) = error
+            && !context.report.is_strict
+        {
+            context.report.out.print(format_args!("{}", error.message()));
         }
-        Ok(true)
-    })
+    }
+    if let Some(error) = listing {
+        return Err(error.into());
+    }
+    let mut kept = nodes.into_iter().filter(|(_, error)| !subtree::is_gone(error));
+    let Some((_, first)) = kept.next() else { return Ok(()) };
+    let Failure { message, code, exit_code } = first.into();
+    let message =
+        format!("The ACL of {} node(s) was not changed. The first: {message}", 1 + kept.count());
+    Err(Failure { exit_code, message, code })
 }
 
 /// `AddAuthCommand`

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 
-use super::notices::{Event, Notice};
+use super::notices::{Event, Notice, Notices};
 use super::watch_manager::{Change, Registration, WatchManager};
 use crate::client::{
     AUTH_XID, ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, SET_WATCHES_XID,
@@ -99,6 +99,9 @@ pub(super) enum Effect {
     },
 }
 
+/// The replies to requests that were sent, in their order.
+pub(super) type Pending = Receiver<Result<Reply, ClientError>>;
+
 struct Request {
     op: OpCode,
     body: Vec<u8>,
@@ -115,7 +118,8 @@ impl Request {
 }
 
 enum Message {
-    Request(Request),
+    /// Sent in one piece.
+    Requests(Vec<Request>),
     /// Credentials, kept for further connections.
     Auth {
         packet: AuthPacket,
@@ -134,14 +138,14 @@ pub(super) struct ClientCnxn {
     state: Arc<AtomicU8>,
     thread: Option<OwnedThread>,
     request_timeout: Option<Duration>,
-    events: Sender<Notice>,
+    events: Notices,
     /// Ends with the first connection, or with the session.
     connecting: Receiver<()>,
 }
 
 impl ClientCnxn {
     /// Starts to connect. `events` receives the events, and the causes of failures.
-    pub(super) fn start(target: Target, events: Sender<Notice>) -> std::io::Result<ClientCnxn> {
+    pub(super) fn start(target: Target, events: Notices) -> std::io::Result<ClientCnxn> {
         let (sender, messages) = unbounded();
         let (not_connected, connecting) = bounded(1);
         let state = Arc::new(AtomicU8::new(State::Connecting as u8));
@@ -178,7 +182,8 @@ impl ClientCnxn {
         let _ = self.connecting.recv_timeout(timeout); // The state tells the result.
     }
 
-    /// Sends a request and waits for its reply, but not longer than `zookeeper.request.timeout`.
+    /// Sends a request and waits for its reply, but not longer than `zookeeper.request.timeout`. The
+    /// events that came before the reply are printed when it returns.
     pub(super) fn call(
         &self,
         op: OpCode,
@@ -186,39 +191,63 @@ impl ClientCnxn {
         effect: Effect,
     ) -> Result<Reply, ClientError> {
         let deadline = self.request_timeout.map(|timeout| Instant::now() + timeout);
-        let answer = self.send(op, body, effect, deadline);
-        let Some(deadline) = deadline else { return answer.recv().unwrap_or(Err(self.end())) };
-        // Compat: Java drops the connection after a late request, which then fails for that reason.
-        let result = answer.recv_deadline(deadline).unwrap_or_else(|_| Err(self.end()));
-        if result.is_err() && deadline <= Instant::now() {
-            let line = "Cause: timeout: no answer within zookeeper.request.timeout".to_owned();
-            let _ = self.events.send(Notice::Problem(line)); // The shell may have gone.
+        self.wait(&self.send(op, vec![(body, effect)], deadline), deadline)
+    }
+
+    /// The same for many requests, which are in flight together. Each reply has the whole timeout,
+    /// from the one before it.
+    pub(super) fn call_all(
+        &self,
+        op: OpCode,
+        requests: Vec<(Vec<u8>, Effect)>,
+    ) -> Vec<Result<Reply, ClientError>> {
+        let count = requests.len();
+        let answers = self.send(op, requests, None);
+        let mut replies = Vec::with_capacity(count);
+        while replies.len() < count {
+            let deadline = self.request_timeout.map(|timeout| Instant::now() + timeout);
+            let reply = self.wait(&answers, deadline);
+            let is_lost = reply.is_err();
+            replies.push(reply);
+            if is_lost {
+                // A late reply would be taken for that of the next request.
+                replies.resize_with(count, || Err(self.end()));
+            }
         }
+        replies
+    }
+
+    fn wait(&self, answers: &Pending, deadline: Option<Instant>) -> Result<Reply, ClientError> {
+        // Compat: Java drops the connection after a late request, which then fails for that reason.
+        let answer = match deadline {
+            Some(deadline) => answers.recv_deadline(deadline).ok(),
+            None => answers.recv().ok(),
+        };
+        let result = answer.unwrap_or_else(|| Err(self.end()));
+        if result.is_err() && deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+            let line = "Cause: timeout: no answer within zookeeper.request.timeout".to_owned();
+            self.events.send(Notice::Problem(line));
+        }
+        self.events.flush();
         result
     }
 
     /// Sends a request. The reply comes through the channel.
-    pub(super) fn submit(
-        &self,
-        op: OpCode,
-        body: Vec<u8>,
-        effect: Effect,
-    ) -> Receiver<Result<Reply, ClientError>> {
-        self.send(op, body, effect, None)
+    pub(super) fn submit(&self, op: OpCode, body: Vec<u8>) -> Pending {
+        self.send(op, vec![(body, Effect::None)], None)
     }
 
     fn send(
         &self,
         op: OpCode,
-        body: Vec<u8>,
-        effect: Effect,
+        requests: Vec<(Vec<u8>, Effect)>,
         deadline: Option<Instant>,
-    ) -> Receiver<Result<Reply, ClientError>> {
-        let (reply, answer) = bounded(1);
-        let request = Request { op, body, effect, reply, deadline };
-        // If the session is over, the dropped sender tells the receiver.
-        let _ = self.messages.send(Message::Request(request));
-        answer
+    ) -> Pending {
+        let (reply, answers) = bounded(requests.len());
+        let request = |(body, effect)| Request { op, body, effect, reply: reply.clone(), deadline };
+        // If the session is over, the dropped senders tell the receiver.
+        let _ = self.messages.send(Message::Requests(requests.into_iter().map(request).collect()));
+        answers
     }
 
     /// The error of requests to a session that has ended.
@@ -278,7 +307,7 @@ const TOLD_MAX: usize = 100;
 /// The state of the thread that owns the session.
 struct Driver {
     target: Target,
-    events: Sender<Notice>,
+    events: Notices,
     state: Arc<AtomicU8>,
     /// For the readers.
     sender: Sender<Message>,
@@ -387,13 +416,13 @@ impl Driver {
             || (is_first
                 && matches!(state, "SyncConnected" | "ConnectedReadOnly" | "SaslAuthenticated"));
         let event = Event { state, kind, path: path.map(str::to_owned), zxid, is_routine };
-        let _ = self.events.send(Notice::Event(event)); // The shell may have gone.
+        self.events.send(Notice::Event(event));
     }
 
     /// Reports a failure, unless it is the same as in an earlier round over the servers.
     fn tell_once(&mut self, line: String) {
         if self.told.len() < TOLD_MAX && self.told.insert(line.clone()) {
-            let _ = self.events.send(Notice::Problem(line)); // The shell may have gone.
+            self.events.send(Notice::Problem(line));
         }
     }
 
@@ -490,7 +519,7 @@ impl Driver {
                 Err(RecvTimeoutError::Disconnected) => return false,
             };
             match message {
-                Message::Request(request) => self.fail(request),
+                Message::Requests(requests) => requests.into_iter().for_each(|it| self.fail(it)),
                 Message::Auth { packet, done } => {
                     self.auth.push(packet);
                     let _ = done.send(()); // The next connection will use it.
@@ -536,11 +565,18 @@ impl Driver {
                 Err(RecvTimeoutError::Disconnected) => return ConnectionEnd::Left,
             };
             let sent = match message {
-                Message::Request(request) => {
-                    self.last_xid = self.last_xid.wrapping_add(1).max(1);
-                    let frame = request_frame(self.last_xid, request.op.as_i32(), &request.body);
-                    connection.pending.push_back((self.last_xid, request));
-                    connection.send(&frame)
+                Message::Requests(requests) => {
+                    let mut frames = Vec::new();
+                    for request in requests {
+                        self.last_xid = self.last_xid.wrapping_add(1).max(1);
+                        frames.append(&mut request_frame(
+                            self.last_xid,
+                            request.op.as_i32(),
+                            &request.body,
+                        ));
+                        connection.pending.push_back((self.last_xid, request));
+                    }
+                    connection.send(&frames)
                 }
                 Message::Auth { packet, done } => {
                     let sent = connection.send_auth(&packet);
@@ -686,11 +722,12 @@ impl Connection {
         self.send(&request_frame(PING_XID, OpCode::Ping.as_i32(), &[]))
     }
 
-    /// The time until the next ping is due, or until the first request is late.
+    /// The time until the next ping is due, or until a request is late.
     fn until_ping_or_deadline(&self) -> Duration {
         let interval = (self.read_timeout / 2).min(PING_INTERVAL_MAX);
         let until_ping = interval.saturating_sub(self.last_send.elapsed());
-        let deadline = self.pending.iter().find_map(|(_, request)| request.deadline);
+        // The caller of a request with a deadline sends no other until then.
+        let deadline = self.pending.back().and_then(|(_, request)| request.deadline);
         let until_late = deadline.map(|deadline| deadline.duration_since(Instant::now()));
         until_late.map_or(until_ping, |until_late| until_ping.min(until_late))
     }

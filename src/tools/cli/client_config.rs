@@ -6,8 +6,12 @@ use std::time::Duration;
 
 use super::failure::Failure;
 use crate::common::config::SystemProperties;
-use crate::common::config::client_options::SECURE_PROPERTY;
+use crate::common::config::client_options::{
+    AUTH_FILE, CERT, SASL, SECURE_PROPERTY, SERVERS, TlsArgs, variable,
+};
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::config::login_variables::{LoginVariables, addresses, are_among};
+use crate::common::net::net_utils::HostPort;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::parse_long;
 use crate::common::text::properties::{self, Entry};
@@ -17,8 +21,11 @@ use crate::java_flags::client_properties;
 
 /// TLS, SASL, and the behaviour of the session.
 pub(super) struct ClientConfig {
-    /// For the connections.
+    /// For connections to `hosts`, the servers at the start.
     pub connector: Connector,
+    hosts: Vec<HostPort>,
+    flags: ConnectionArgs,
+    settings: SystemProperties,
     /// How long a call waits for its answer (`zookeeper.request.timeout`). `None`: for ever.
     pub request_timeout: Option<Duration>,
     /// Whether a new connection gets the watches of the old one
@@ -35,12 +42,15 @@ pub(super) fn settings(file: Option<&str>) -> Result<SystemProperties, Failure> 
 }
 
 impl ClientConfig {
-    /// Reads the files that the settings name. Errors: invalid settings.
+    /// Reads the files that the settings name, for a session at `servers`. Errors: invalid settings.
     pub(super) fn read(
         flags: &ConnectionArgs,
         settings: &SystemProperties,
+        servers: &str,
     ) -> Result<ClientConfig, Failure> {
-        let connector = flags.load_with(settings).map_err(|error| {
+        let hosts = addresses(servers);
+        let variables = flags.announce(LoginVariables::at(&hosts), &servers);
+        let connector = flags.load_with(settings, variables).map_err(|error| {
             let failure = Failure::new(error.to_string());
             // Compat: with only Java's settings for TLS, a mistake ends the shell with 1.
             let is_javas =
@@ -53,9 +63,38 @@ impl ClientConfig {
         })?;
         Ok(ClientConfig {
             connector,
+            hosts,
+            flags: flags.clone(),
+            settings: settings.clone(),
             request_timeout: request_timeout(settings)?,
             sets_watches_again: !settings.boolean("zookeeper.disableAutoWatchReset", false),
         })
+    }
+
+    /// For `connect`. The login of the options stays with the servers at the start, and so does that
+    /// of the variables unless they name these servers. Java's settings count everywhere.
+    pub(super) fn connector_for(&self, servers: &str) -> Result<Connector, Failure> {
+        let hosts = addresses(servers);
+        let ConnectionArgs { auth_file, sasl, tls, .. } = &self.flags;
+        let has_flag = auth_file.is_some() || sasl.is_some() || tls.cert.is_some();
+        let has_variable = [AUTH_FILE, SASL, CERT].into_iter().any(|name| variable(name).is_some());
+        if are_among(&hosts, &self.hosts) || !(has_flag || has_variable) {
+            return Ok(self.connector.clone());
+        }
+        let variables = match variable(SERVERS) {
+            Some(_) => LoginVariables::at(&hosts),
+            None => LoginVariables::LeftOut,
+        };
+        if has_flag || variables == LoginVariables::LeftOut {
+            eprintln!(
+                "The shell's login is not sent to {servers}: it was given for other servers. Use \
+                 addauth, or start a shell with --servers and that login"
+            );
+        }
+        let secure = tls.has_file().then_some(true).or(tls.secure);
+        let tls = TlsArgs { secure, ca: tls.ca.clone(), cert: None, key: None };
+        let flags = ConnectionArgs { auth_file: None, sasl: None, tls, ..self.flags.clone() };
+        flags.load_with(&self.settings, variables).map_err(|error| Failure::new(error.to_string()))
     }
 }
 
@@ -91,7 +130,7 @@ mod tests {
     fn read(flags: &[(&str, &str)]) -> Result<ClientConfig, Failure> {
         let mut settings = SystemProperties::default();
         flags.iter().for_each(|(name, value)| settings.set(*name, *value));
-        ClientConfig::read(&ConnectionArgs::default(), &settings)
+        ClientConfig::read(&ConnectionArgs::default(), &settings, "localhost")
     }
 
     #[test]

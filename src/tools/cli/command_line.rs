@@ -1,6 +1,7 @@
 //! The command lines of the shell (`ZooKeeperMain.MyCommandOptions`): the options before a command, and
 //! the tokens of a typed line.
 
+use super::changes::Change;
 use super::report::Format;
 use crate::common::config::client_options::{SERVERS, variable};
 use crate::connection::{ConnectionArgs, VALUE_FLAGS};
@@ -43,8 +44,9 @@ Examples:
   zabkeeper cli --servers zk1:2281 --ca ca.pem ls /
 
 The exit code is that of the last command: 0 done, 1 failed, 127 no such command; 2 is for
-wrong options. With --quiet, --json or --stop-on-error the mistakes that Java's shell only
-mentions are failures too, such as \"Not connected\".
+wrong options. A command that changes data is not run if a part of its line would be
+ignored, and then the exit code is never 0. With --quiet, --json or --stop-on-error all
+mistakes that Java's shell only mentions are failures, such as \"Not connected\".
 
 Commands (`exit` is `quit`):
 ";
@@ -78,6 +80,8 @@ pub(super) struct MyCommandOptions {
     pub command: Vec<String>,
     /// About mistakes after which Java goes on.
     pub warnings: Vec<String>,
+    /// An option that is skipped. No data is changed then, because it may have named the servers.
+    pub skipped: Option<String>,
 }
 
 impl MyCommandOptions {
@@ -100,6 +104,7 @@ impl MyCommandOptions {
             wants_help: false,
             command: Vec::new(),
             warnings: Vec::new(),
+            skipped: None,
         };
         let (mut mistake, mut connection) = (None, Vec::new());
         let mut tokens = args.iter().peekable();
@@ -117,7 +122,7 @@ impl MyCommandOptions {
                         options
                             .warnings
                             .push(format!("Error: no argument found for option {option}"));
-                        mistake = Some(format!("{option} needs a value"));
+                        mistake = Some((option, format!("{option} needs a value")));
                     }
                 }
                 continue;
@@ -148,19 +153,23 @@ impl MyCommandOptions {
                     options
                         .warnings
                         .push(format!("Warning: ignoring the unknown option {option}=…"));
-                    mistake = Some(format!("Unknown option, or one that takes no value: {option}"));
+                    mistake = Some((
+                        option,
+                        format!("Unknown option, or one that takes no value: {option}"),
+                    ));
                 }
                 _ => {
                     options.warnings.push(format!("Warning: ignoring the unknown option {option}"));
-                    mistake = Some(format!("Unknown option: {option}"));
+                    mistake = Some((option, format!("Unknown option: {option}")));
                 }
             }
         }
         (options.connection, _) =
             ConnectionArgs::extract(&connection).map_err(|it| it.to_string())?;
         options.command = tokens.cloned().collect();
+        options.skipped = mistake.as_ref().map(|(option, _)| (*option).to_owned());
         match mistake {
-            Some(mistake) if options.is_strict() || options.is_from_variable => Err(mistake),
+            Some((_, mistake)) if options.is_strict() || options.is_from_variable => Err(mistake),
             _ => Ok(options),
         }
     }
@@ -176,10 +185,7 @@ impl MyCommandOptions {
 
     /// Whether it may change data: by its command, or by those on standard input.
     pub(super) fn may_write(&self) -> bool {
-        let writes = |name: &String| {
-            ["create", "set", "del", "reconfig"].iter().any(|it| name.starts_with(it))
-        };
-        self.command.first().is_none_or(writes)
+        self.command.first().is_none_or(|name| Change::of(name).is_some())
     }
 
     /// Whether an option for scripts is given. No script for Java's shell has one, so every mistake
@@ -262,7 +268,16 @@ pub(super) fn is_comment(line: &str) -> bool {
 ///
 /// Difference: a line of blanks has no tokens. Java finds a token of one blank.
 pub(super) fn tokenize(line: &str) -> Vec<String> {
-    let mut tokens = Vec::new();
+    split(line).0
+}
+
+/// Whether [`tokenize`] drops a quote.
+pub(super) fn has_lone_quote(line: &str) -> bool {
+    split(line).1
+}
+
+fn split(line: &str) -> (Vec<String>, bool) {
+    let (mut tokens, mut has_lone_quote) = (Vec::new(), false);
     let mut rest = line.trim_start_matches(is_blank);
     while let Some(first) = rest.chars().next() {
         let remainder = rest.split_at(first.len_utf8()).1;
@@ -270,6 +285,7 @@ pub(super) fn tokenize(line: &str) -> Vec<String> {
             match remainder.split_once(first) {
                 Some(quoted) => quoted,
                 None => {
+                    has_lone_quote = true;
                     rest = remainder.trim_start_matches(is_blank);
                     continue;
                 }
@@ -280,7 +296,7 @@ pub(super) fn tokenize(line: &str) -> Vec<String> {
         tokens.push(token.to_owned());
         rest = left.trim_start_matches(is_blank);
     }
-    tokens
+    (tokens, has_lone_quote)
 }
 
 #[cfg(test)]

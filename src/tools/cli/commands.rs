@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use super::changes::Change;
 use super::command_line::MyCommandOptions;
 use super::context::Context;
 use super::failure::Failure;
@@ -196,10 +197,10 @@ impl Command {
         context: &mut Context<'_>,
     ) -> Result<(), Failure> {
         let mut line = self.parse(tokens)?;
-        if let Some(argument) = self.unused_by_change(&line) {
-            context.check_unused(&argument)?;
+        if let Some(change) = Change::of(self.name) {
+            change.read_whole(&mut line).map_err(|(part, advice)| context.refuse(&part, advice))?;
         }
-        if context.report.is_strict && line.args.len() > self.tokens_used() {
+        if context.report.is_strict && self.name == "addauth" && line.args.len() > 3 {
             let hint = "Too many arguments; put quotes around one with blanks";
             return Err(Failure::new(format!("{hint}: {}", self.usage_text())));
         }
@@ -218,33 +219,6 @@ impl Command {
             line = self.parse(&tokens)?;
         }
         (self.run)(&line, context)
-    }
-
-    /// What a command that changes data would ignore.
-    fn unused_by_change(&self, line: &CommandLine) -> Option<String> {
-        let used = match self.name {
-            "reconfig" => 1,
-            "delete" => 2,
-            "create" | "set" | "setAcl" | "deleteall" | "delquota" | "setquota" => {
-                self.tokens_used()
-            }
-            _ => return None,
-        };
-        match line.args.get(used..) {
-            Some(rest @ [_, ..]) => Some(rest.join(" ")),
-            _ => line.unused_option(),
-        }
-    }
-
-    /// How many tokens a command that changes something looks at. Java ignores the others, so that
-    /// `set /a two parts` stores "two", and `deleteall /my app` deletes `/my`.
-    fn tokens_used(&self) -> usize {
-        match self.name {
-            "create" => 4,
-            "addauth" | "set" | "setAcl" => 3,
-            "deleteall" | "delquota" | "setquota" => 2,
-            _ => ANY,
-        }
     }
 
     /// Reads the tokens of a line.

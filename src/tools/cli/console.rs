@@ -15,6 +15,11 @@ const LINE_BYTES_MAX: usize = 256 << 20;
 pub(super) trait Console {
     /// The next line; `None` at the end. Errors: the line is no text, and must not run.
     fn read_line(&mut self, prompt: &str, out: &mut Output) -> Option<Result<String, Cause>>;
+
+    /// Whether Ctrl-C was the end.
+    fn is_interrupted(&self) -> bool {
+        false
+    }
 }
 
 /// Standard input that is no terminal.

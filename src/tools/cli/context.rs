@@ -1,9 +1,9 @@
 //! `Context`: the session and the output that all commands use.
 
 use super::failure::Failure;
-use super::report::{Report, Stream};
+use super::report::Report;
 use super::zoo_keeper::ZooKeeper;
-use crate::connection::unused_argument;
+use crate::connection::ignored_part;
 
 /// The session and the output.
 pub(super) struct Context<'s> {
@@ -13,8 +13,6 @@ pub(super) struct Context<'s> {
     pub report: &'s mut Report,
     /// The version of this program.
     pub version: &'s str,
-    /// The session's servers, if only the variable names them.
-    pub servers_of_variable: Option<&'s str>,
 }
 
 impl Context<'_> {
@@ -23,16 +21,10 @@ impl Context<'_> {
         self.report.out.complain(line);
     }
 
-    /// Fails if a change would ignore `argument` and go to the servers of the variable.
-    pub(super) fn check_unused(&self, argument: &str) -> Result<(), Failure> {
-        match self.servers_of_variable {
-            Some(servers) => Err(Failure::new(unused_argument(argument, servers))),
-            None => Ok(()),
-        }
-    }
-
-    /// [`Report::tolerate`] for a line that Java prints to standard error.
-    pub(super) fn tolerate(&mut self, line: impl Into<String>) -> Result<(), Failure> {
-        self.report.tolerate(Stream::Stderr, Failure::new(line))
+    /// The failure of a change that would ignore `part` of its line. Java runs such a line, so its
+    /// script must notice, even if other lines follow.
+    pub(super) fn refuse(&mut self, part: &str, advice: &str) -> Failure {
+        self.report.has_refused_line = true;
+        Failure::new(ignored_part(part, advice))
     }
 }

@@ -76,9 +76,6 @@ fn client_config(text: &str) -> String {
 /// `ReconfigCommand`
 pub(super) fn reconfig(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let request = reconfig_request(line)?;
-    if let Some(warning) = reconfig_options::repeated(line) {
-        context.tolerate(warning)?;
-    }
     // As in Java the leader decides, and its refusal is the message.
     let (config, stat) = context.zk.reconfigure(&request).inspect_err(|error| {
         if matches!(error.code(), Some(Code::BadArguments | Code::MarshallingError))

@@ -7,6 +7,7 @@
 //! [`report`], events through [`notices`].
 
 mod acls;
+mod changes;
 mod client_cnxn;
 mod client_config;
 mod command_line;
@@ -19,6 +20,7 @@ mod ensemble;
 mod failure;
 mod hints;
 mod history_file;
+mod new_acl;
 mod nodes;
 mod notices;
 mod quota_commands;

@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
+use super::client_cnxn::Pending;
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
 use super::report::{Encoding, Format};
-use super::zoo_keeper::{Pending, ZooKeeper};
-use super::{subtree, texts};
+use super::zoo_keeper::ZooKeeper;
+use super::{new_acl, subtree, texts};
 use crate::common::text::java_number::{parse_int, parse_long};
 use crate::default_parser::CommandLine;
 use crate::proto::multi::{MultiResponse, MultiResult};
@@ -23,13 +24,20 @@ pub(super) fn version(line: &CommandLine) -> Result<i32, Failure> {
     version.unwrap_or(Ok(-1))
 }
 
-/// Reads an ACL. Java goes on without the entries that it cannot read.
+/// Reads an ACL. Java goes on without the parts that it cannot read.
 pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Failure> {
     let mut mistakes = Vec::new();
     let acl = texts::parse_acl(text, |line| mistakes.push(line));
-    for line in mistakes {
-        context.tolerate(line)?;
-        context.check_unused("a part of the ACL")?;
+    for line in &mistakes {
+        if context.report.is_strict {
+            return Err(Failure::new(line));
+        }
+        context.complain(line);
+    }
+    // An empty ACL fails anyway, with Java's message.
+    if !mistakes.is_empty() && !acl.is_empty() {
+        let advice = "Write SCHEME:ID:PERMISSIONS,... with the letters cdrwa";
+        return Err(context.refuse("a part of the ACL", advice));
     }
     Ok(acl)
 }
@@ -37,17 +45,22 @@ pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Fai
 /// `CreateCommand`. Java has no `-p`.
 pub(super) fn create(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     let (mode, ttl_ms) = create_mode(line)?;
-    let path = path(line);
+    let (zk, path, makes_parents) = (context.zk, path(line), line.has_option("p"));
     let data = line.args.get(2).map(String::as_bytes);
-    let acl = match line.args.get(3) {
-        Some(text) => acl(text, context)?,
-        None => Acl::open_unsafe(),
+    let named = line.args.get(3).map(|text| acl(text, context)).transpose()?;
+    let create = || {
+        let acl = match &named {
+            Some(acl) => acl.clone(),
+            None if makes_parents && path.starts_with('/') => new_acl::inherited(zk, path)?,
+            None => Acl::open_unsafe(),
+        };
+        zk.create(path, data, &acl, mode, ttl_ms)
     };
-    let mut created = context.zk.create(path, data, &acl, mode, ttl_ms);
+    let mut created = create();
     // After a first attempt, so that a refused path or ACL leaves no parents.
-    if line.has_option("p") && created.as_ref().is_err_and(|e| e.code() == Some(Code::NoNode)) {
-        create_parents(context.zk, path, &acl)?;
-        created = context.zk.create(path, data, &acl, mode, ttl_ms);
+    if makes_parents && created.as_ref().is_err_and(|e| e.code() == Some(Code::NoNode)) {
+        create_parents(zk, path, named.as_deref())?;
+        created = create();
     }
     match &created {
         Err(CallError::Keeper(error)) if error.code == Code::InvalidAcl => {
@@ -64,9 +77,8 @@ pub(super) fn create(line: &CommandLine, context: &mut Context<'_>) -> Result<()
     Ok(())
 }
 
-/// Creates the missing nodes above `path`: persistent and without data. They get the node's ACL,
-/// because whoever may delete in a parent can remove the node.
-fn create_parents(zk: &ZooKeeper, path: &str, acl: &[Acl]) -> Result<(), CallError> {
+/// Creates the missing nodes above `path`: persistent and without data. `named` is the node's ACL.
+fn create_parents(zk: &ZooKeeper, path: &str, named: Option<&[Acl]>) -> Result<(), CallError> {
     for (end, _) in path.match_indices('/').skip(1) {
         let parent = path.split_at(end).0;
         let created = match zk.exists(parent, false) {
@@ -74,7 +86,13 @@ fn create_parents(zk: &ZooKeeper, path: &str, acl: &[Acl]) -> Result<(), CallErr
             // It exists, but we may not read it.
             Err(error) if error.code() == Some(Code::NoAuth) => continue,
             Err(error) => return Err(error),
-            Ok(None) => zk.create(parent, None, acl, CreateMode::Persistent, 0),
+            Ok(None) => {
+                let acl = match (named, new_acl::inherited(zk, parent)?) {
+                    (Some(named), inherited) => new_acl::of_parent(named, inherited),
+                    (None, inherited) => inherited,
+                };
+                zk.create(parent, None, &acl, CreateMode::Persistent, 0)
+            }
         };
         match created {
             // Another client was faster.
@@ -193,11 +211,10 @@ pub(super) fn ls(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Fa
 /// `DeleteCommand`
 pub(super) fn delete(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
     if line.args.len() > 2 {
-        // Compat: Java prints this, and ignores the version.
-        context.tolerate(
+        context.complain(
             "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' \
              instead.",
-        )?;
+        );
     }
     Ok(context.zk.delete(path(line), version(line)?)?)
 }
@@ -217,7 +234,7 @@ pub(super) fn delete_all(line: &CommandLine, context: &mut Context<'_>) -> Resul
     match usize::try_from(batch) {
         Ok(batch) if batch > 0 => {
             if !delete_in_batches(context.zk, &tree, batch)? {
-                context.tolerate("Failed to delete some node(s) in the subtree!")?;
+                return Err(Failure::new("Failed to delete some node(s) in the subtree!"));
             }
         }
         _ => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crossbeam_channel::{Sender, bounded};
+use crossbeam_channel::{Receiver, Sender, bounded};
 use serde_json::json;
 
 use super::report::Format;
@@ -17,7 +17,7 @@ use crate::proto::Zxid;
 /// How many notices may wait for a slow terminal. Then the session waits too.
 const NOTICES_MAX: usize = 10_000;
 /// How long the shell waits for a terminal that does not take the notices.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+const TERMINAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Prints above the line that is being typed.
 pub(super) type Printer = Box<dyn FnMut(String) + Send>;
@@ -28,8 +28,6 @@ pub(super) enum Notice {
     Event(Event),
     /// Why there is no connection or no answer. For standard error.
     Problem(String),
-    /// Print all earlier notices, then drop the sender.
-    Flush(Sender<()>),
 }
 
 /// `WatchedEvent`, with Java's names.
@@ -45,41 +43,72 @@ pub(super) struct Event {
     pub is_routine: bool,
 }
 
-/// The shell's end of the thread.
+/// The way to the thread, for the shell and for its session.
+#[derive(Clone)]
 pub(super) struct Notices {
-    pub sender: Sender<Notice>,
+    sender: Sender<Message>,
     /// `printwatches`
     pub shows_events: Arc<AtomicBool>,
+    /// Set after a notice is sent, and so before the reply that follows it. Taken by `flush`.
+    has_unflushed: Arc<AtomicBool>,
+    is_on_terminal: bool,
+}
+
+enum Message {
+    Print(Notice),
+    /// Drop the sender.
+    Flush(Sender<()>),
+    /// Wait until the sender is dropped.
+    Hold(Receiver<()>),
 }
 
 impl Notices {
     /// Starts the thread. It ends with the process, because a terminal may hold it up.
     pub(super) fn start(format: Format, terminal: Option<Printer>) -> io::Result<Notices> {
-        let (sender, notices) = bounded(NOTICES_MAX);
+        let (sender, messages) = bounded(NOTICES_MAX);
         let shows_events = Arc::new(AtomicBool::new(true));
-        let is_wanted = shows_events.clone();
+        let (is_wanted, is_on_terminal) = (shows_events.clone(), terminal.is_some());
         let mut streams = Streams { terminal };
         let thread = thread::spawn("main-EventThread", thread::STACK_BYTES, move || {
-            for notice in notices {
-                match notice {
-                    Notice::Event(event) if is_wanted.load(Ordering::Relaxed) => {
+            for message in messages {
+                match message {
+                    Message::Print(Notice::Event(event)) if is_wanted.load(Ordering::Relaxed) => {
                         streams.event(&event, format);
                     }
-                    Notice::Event(_) => {}
-                    Notice::Problem(line) => streams.stderr(&line),
-                    Notice::Flush(printed) => drop(printed),
+                    Message::Print(Notice::Event(_)) => {}
+                    Message::Print(Notice::Problem(line)) => streams.stderr(&line),
+                    Message::Flush(printed) => drop(printed),
+                    Message::Hold(released) => _ = released.recv(), // Its end is the answer.
                 }
             }
         })?;
         std::mem::forget(thread);
-        Ok(Notices { sender, shows_events })
+        Ok(Notices { sender, shows_events, has_unflushed: Arc::default(), is_on_terminal })
     }
 
-    /// Waits until the notices so far are printed.
+    /// Has the notice printed.
+    pub(super) fn send(&self, notice: Notice) {
+        let _ = self.sender.send(Message::Print(notice)); // The thread never ends.
+        self.has_unflushed.store(true, Ordering::Release);
+    }
+
+    /// Prints no further notice until the result is dropped. `flush` would wait for that.
+    pub(super) fn hold(&self) -> Sender<()> {
+        let (hold, released) = bounded(1);
+        let _ = self.sender.send(Message::Hold(released)); // The thread never ends.
+        hold
+    }
+
+    /// Waits until the notices so far are printed. Scripts rely on the order, so only a terminal
+    /// has a time limit: its editor takes no notices while it completes a path.
     pub(super) fn flush(&self) {
+        if !self.has_unflushed.swap(false, Ordering::AcqRel) {
+            return;
+        }
+        let timeout = if self.is_on_terminal { TERMINAL_TIMEOUT } else { Duration::MAX };
         let (printed, wait) = bounded::<()>(1);
-        if self.sender.send_timeout(Notice::Flush(printed), FLUSH_TIMEOUT).is_ok() {
-            let _ = wait.recv_timeout(FLUSH_TIMEOUT); // Its end is the answer.
+        if self.sender.send_timeout(Message::Flush(printed), timeout).is_ok() {
+            let _ = wait.recv_timeout(timeout); // Its end is the answer.
         }
     }
 }

@@ -5,13 +5,14 @@ use serde_json::json;
 
 use super::context::Context;
 use super::failure::{CallError, Failure, KeeperException};
+use super::new_acl;
 use super::nodes::path;
 use super::report::Stream;
 use super::subtree;
 use super::zoo_keeper::ZooKeeper;
 use crate::common::text::java_number::parse_long;
 use crate::default_parser::CommandLine;
-use crate::proto::{Acl, Code, CreateMode};
+use crate::proto::{Code, CreateMode};
 use crate::tree::StatsTrack;
 use crate::tree::quotas::{LIMIT_NODE, PROC_ZOOKEEPER, QUOTA_ZOOKEEPER, limit_path, stat_path};
 
@@ -48,11 +49,11 @@ pub(super) fn set_quota(line: &CommandLine, context: &mut Context<'_>) -> Result
     }
     let path = path(line);
     if path.starts_with(QUOTA_ZOOKEEPER) {
-        return context.tolerate(format!("cannot set a quota under the path: {QUOTA_ZOOKEEPER}"));
+        return Err(Failure::new(format!("cannot set a quota under the path: {QUOTA_ZOOKEEPER}")));
     }
     match limit_value(limit, line.required(limit)) {
         Ok(value) => create_quota(context, path, limit, value),
-        Err(why) => context.tolerate(why),
+        Err(why) => Err(Failure::new(why)),
     }
 }
 
@@ -133,7 +134,7 @@ fn create_missing(zk: &ZooKeeper, path: &str) -> Result<(), Failure> {
 }
 
 fn create_node(zk: &ZooKeeper, path: &str, data: Option<&[u8]>) -> Result<(), CallError> {
-    zk.create(path, data, &Acl::open_unsafe(), CreateMode::Persistent, 0).map(|_| ())
+    zk.create(path, data, &new_acl::inherited(zk, path)?, CreateMode::Persistent, 0).map(|_| ())
 }
 
 fn read(zk: &ZooKeeper, path: &str) -> Result<StatsTrack, Failure> {

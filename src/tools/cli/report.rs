@@ -40,6 +40,8 @@ pub(super) struct Report {
     pub format: Format,
     /// Whether the mistakes that Java only mentions are failures.
     pub is_strict: bool,
+    /// Whether a line that Java runs was not run. Then the shell does not exit with 0.
+    pub has_refused_line: bool,
     /// The JSON object of the running command.
     fields: Map<String, Value>,
     /// Whether the output so far ends with plain data that has no line end.
@@ -48,7 +50,14 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn new(out: Output, format: Format, is_strict: bool) -> Report {
-        Report { out, format, is_strict, fields: Map::new(), is_line_open: false }
+        Report {
+            out,
+            format,
+            is_strict,
+            has_refused_line: false,
+            fields: Map::new(),
+            is_line_open: false,
+        }
     }
 
     /// A greeting, a heading or an echo: only Java's format has it.

@@ -10,9 +10,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::changes::Change;
 use super::client_cnxn::{State, Target};
 use super::client_config::{ClientConfig, settings};
-use super::command_line::{HELP, MyCommandOptions, is_comment, tokenize};
+use super::command_line::{HELP, MyCommandOptions, has_lone_quote, is_comment, tokenize};
 use super::commands::{self, COMMANDS, LOCAL_COMMANDS, usage};
 use super::connect_string::ConnectString;
 use super::console::{Console, Pipe, expanded};
@@ -20,13 +21,14 @@ use super::context::Context;
 use super::ensemble;
 use super::failure::Failure;
 use super::hints;
-use super::notices::{Notice, Notices, Printer};
+use super::notices::{Notice, Notices};
 use super::report::{Format, Report, Stream};
 use super::terminal::Terminal;
 use super::zoo_keeper::{Session, ZooKeeper};
 use crate::common::config::parse_duration;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number::{decode_int, parse_int};
+use crate::connection::{Connector, ignored_part};
 use crate::output::Output;
 
 /// How long the first prompt waits for a connection, to show that there is one.
@@ -34,6 +36,9 @@ const PROMPT_WAIT: Duration = Duration::from_millis(300);
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The number of lines that `history` shows before its own.
 const HISTORY_SHOWN: usize = 10;
+
+/// The exit code of a process that SIGINT has ended.
+const INTERRUPTED: u8 = 130;
 
 /// Runs the shell until its end, and returns the exit code.
 pub(super) fn run(args: &[String], version: &str) -> u8 {
@@ -64,12 +69,12 @@ pub(super) fn run(args: &[String], version: &str) -> u8 {
         })
     };
     match report.out.finish() {
-        Err(error) if report.is_strict => {
+        // Java does not report a full disk, and so a script takes a cut value for the whole.
+        Err(error) => {
             eprintln!("standard output: {error}");
             code.max(1)
         }
-        // Compat: Java does not report a full disk.
-        _ => code,
+        Ok(()) => code,
     }
 }
 
@@ -88,9 +93,6 @@ fn run_commands(
     if options.format != Format::Java && options.is_from_variable && options.may_write() {
         report.out.note(&format!("Target: {}", options.server));
     }
-    if let Ok(servers) = options.server.parse() {
-        options.connection.warn_of_other_login(&servers, PartialEq::eq);
-    }
     report.out.flush();
     let is_typed =
         options.command.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal();
@@ -105,8 +107,20 @@ fn run_commands(
         (None, _) => {}
     }
     let printer = terminal.as_mut().and_then(Terminal::printer);
-    let config = ClientConfig::read(&options.connection, &settings?)?;
-    let mut shell = Shell::start(options, version, config, session, printer)?;
+    let config = ClientConfig::read(&options.connection, &settings?, &options.server)?;
+    let notices = Notices::start(options.format, printer);
+    let notices = notices.map_err(|error| Failure::new(error.to_string()))?;
+    // The event of the connection follows the greeting, unless the user waits for it.
+    let hold = (!options.wait_for_connection).then(|| notices.hold());
+    let mut shell = Shell::start(options, version, config, session, notices)?;
+    if shell.options.command.is_empty() {
+        report.chatter("Welcome to ZooKeeper!");
+        // Compat: scripts that skip the first lines count this one.
+        report.chatter("JLine support is enabled");
+        report.out.flush();
+    }
+    drop(hold);
+    shell.log_in();
     if shell.options.command.is_empty() {
         match terminal {
             Some(mut terminal) => shell.talk(&mut terminal, report),
@@ -114,6 +128,11 @@ fn run_commands(
         }
     } else {
         let tokens = shell.options.command.clone();
+        if name(&tokens) == "version" {
+            // It asks no server, so the event of the connection could become the last line.
+            shell.notices.shows_events.store(false, Ordering::Relaxed);
+            shell.notices.flush();
+        }
         shell.process(&tokens, report);
         if let Some(hint) = hints::after_one_shot(&tokens) {
             report.out.note(hint);
@@ -127,6 +146,8 @@ struct Shell<'v> {
     options: MyCommandOptions,
     version: &'v str,
     config: ClientConfig,
+    /// With the login for `host`.
+    connector: Connector,
     timeout_ms: i32,
     /// The servers of the session, as the user wrote them.
     host: String,
@@ -145,7 +166,7 @@ impl<'v> Shell<'v> {
         version: &'v str,
         config: ClientConfig,
         session: Session,
-        printer: Option<Printer>,
+        notices: Notices,
     ) -> Result<Shell<'v>, Failure> {
         let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
         let timeout_ms = match &options.timeout {
@@ -154,31 +175,31 @@ impl<'v> Shell<'v> {
                 .ok_or_else(|| Failure::number(text))?,
             None => millis(config.connector.timeout.unwrap_or(SESSION_TIMEOUT)),
         };
-        let notices = Notices::start(options.format, printer);
         let mut shell = Shell {
             version,
+            connector: config.connector.clone(),
             config,
             timeout_ms,
             host: String::new(),
             session,
-            notices: notices.map_err(|error| Failure::new(error.to_string()))?,
+            notices,
             history: Vec::new(),
             exit_code: 0,
             is_over: false,
             options,
         };
         let server = shell.options.server.clone();
-        shell.connect_to_zk(&server)?;
+        shell.connect_to_zk(&server, shell.connector.clone())?;
         Ok(shell)
     }
 
     /// Closes the present session and opens another one.
-    fn connect_to_zk(&mut self, host: &str) -> Result<(), Failure> {
+    fn connect_to_zk(&mut self, host: &str, connector: Connector) -> Result<(), Failure> {
         let ConnectString { servers, chroot } = ConnectString::parse(host)?;
         let target = Target {
             servers,
-            security: self.config.connector.security.clone(),
-            has_sasl: self.config.connector.has_sasl,
+            security: connector.security.clone(),
+            has_sasl: connector.has_sasl,
             sets_watches_again: self.config.sets_watches_again,
             request_timeout: self.config.request_timeout,
             timeout_ms: self.timeout_ms,
@@ -188,9 +209,10 @@ impl<'v> Shell<'v> {
         if let Some(zk) = self.session.take().filter(|zk| zk.state().is_alive()) {
             zk.close();
         }
-        let zk = ZooKeeper::connect(target, self.notices.sender.clone());
+        let zk = ZooKeeper::connect(target, self.notices.clone());
         let zk = Rc::new(zk.map_err(|error| Failure::new(error.to_string()))?);
         host.clone_into(&mut self.host);
+        self.connector = connector;
         self.session.replace(Some(zk.clone()));
         if self.options.wait_for_connection {
             let timeout = u64::try_from(self.timeout_ms).unwrap_or(0);
@@ -198,17 +220,24 @@ impl<'v> Shell<'v> {
             if !zk.is_connected() {
                 if zk.state() == State::Connecting {
                     let line = format!("Cause: timeout: no connection within {timeout} ms");
-                    let _ = self.notices.sender.send(Notice::Problem(line)); // Its thread never ends.
+                    self.notices.send(Notice::Problem(line));
                 }
                 zk.close();
                 self.notices.flush();
                 return Err(ensemble::connection_loss());
             }
-        }
-        if let Some((scheme, credentials)) = self.config.connector.session_auth() {
-            zk.add_auth_info(scheme, Some(credentials.as_bytes()));
+            self.notices.flush();
         }
         Ok(())
+    }
+
+    /// Sends the credentials of the auth file, and waits for the answer.
+    fn log_in(&self) {
+        if let (Some(zk), Some((scheme, credentials))) =
+            (&*self.session.borrow(), self.connector.session_auth())
+        {
+            zk.add_auth_info(scheme, Some(credentials.as_bytes()));
+        }
     }
 
     fn state(&self) -> State {
@@ -217,15 +246,12 @@ impl<'v> Shell<'v> {
 
     /// Reads lines and runs them until the end.
     fn talk(&mut self, console: &mut dyn Console, report: &mut Report) {
-        report.chatter("Welcome to ZooKeeper!");
-        // Compat: scripts that skip the first lines count this one.
-        report.chatter("JLine support is enabled");
         if let Some(zk) = self.session.borrow().as_ref() {
             zk.wait_for_connection(PROMPT_WAIT);
         }
-        let mut has_refused_line = false;
         let mut number = 0_u64;
         while !self.is_over {
+            self.notices.flush();
             let state = self.state().name();
             let prompt = format!("[zk: {}({state}) {}] ", self.host, self.history.len());
             match console.read_line(&prompt, &mut report.out) {
@@ -233,17 +259,19 @@ impl<'v> Shell<'v> {
                 Some(Err(cause)) => {
                     let failure = Failure::new(format!("Not run: standard input: {cause}"));
                     report.finish(None, Some(&failure));
-                    has_refused_line = true;
+                    report.has_refused_line = true;
                 }
                 None => break,
             }
             number += 1;
-            if self.options.stops_on_error && (has_refused_line || self.exit_code != 0) {
+            if self.options.stops_on_error && (report.has_refused_line || self.exit_code != 0) {
                 report.out.complain(&format!("Stopped at line {number}"));
                 break;
             }
         }
-        if has_refused_line {
+        if console.is_interrupted() {
+            self.exit_code = INTERRUPTED;
+        } else if report.has_refused_line {
             self.exit_code = self.exit_code.max(1);
         }
     }
@@ -299,7 +327,7 @@ impl<'v> Shell<'v> {
             }
             ("redo", Some(number)) => {
                 let tokens = self.redo(number)?;
-                if report.is_strict {
+                if report.is_strict || Change::of(self::name(&tokens)).is_some() {
                     return self.process_zk_cmd(&tokens, report);
                 }
                 // Compat: the failure of the repeated command does not count.
@@ -319,23 +347,39 @@ impl<'v> Shell<'v> {
             }
             ("connect", host) => {
                 let servers = host.unwrap_or(&self.host).clone();
-                self.connect_to_zk(&servers)?;
-                self.options.is_from_variable &= host.is_none();
+                let connector = match host {
+                    Some(host) => self.config.connector_for(host)?,
+                    None => self.connector.clone(),
+                };
+                self.connect_to_zk(&servers, connector)?;
+                self.log_in();
             }
             _ => {}
+        }
+        let is_change = Change::of(name).is_some();
+        if is_change && let Some((part, advice)) = self.skipped_part() {
+            report.has_refused_line = true;
+            return Err(Failure::new(ignored_part(part, advice)));
         }
         let zk = self.session.borrow().clone().filter(|zk| zk.state().is_alive());
         match (command, zk) {
             (Some(command), Some(zk)) => {
-                let servers_of_variable = self.options.is_from_variable.then_some(&*self.host);
-                let version = self.version;
-                command
-                    .execute(tokens, &mut Context { zk: &zk, report, version, servers_of_variable })
+                command.execute(tokens, &mut Context { zk: &zk, report, version: self.version })
             }
             (None, Some(_)) => Ok(()),
             (None, None) if self.is_over || report.is_strict => Ok(()),
+            (_, None) if is_change => Err(Failure::new("Not connected")),
             (_, None) => report.tolerate(Stream::Stdout, Failure::new("Not connected")),
         }
+    }
+
+    /// What the options or the running line have besides the tokens of the command, and advice.
+    fn skipped_part(&self) -> Option<(&str, &'static str)> {
+        if let Some(option) = &self.options.skipped {
+            return Some((option, "Correct that option of the shell, or leave it out"));
+        }
+        let advice = "Close it, or put the whole argument into quotes of the other kind";
+        self.history.last().filter(|line| has_lone_quote(line)).map(|_| ("an open quote", advice))
     }
 
     /// The number of the running line; 0 for a command of the command line.

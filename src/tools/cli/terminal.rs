@@ -1,5 +1,6 @@
 //! Lines typed at a terminal: with editing, a history, and [`completion`] of commands and paths.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 
@@ -29,6 +30,7 @@ pub(super) struct Terminal {
     history: Option<HistoryFile>,
     /// The lines that have not run yet. The editor returns all lines of a paste as one.
     entered: VecDeque<String>,
+    is_interrupted: bool,
 }
 
 impl Terminal {
@@ -38,8 +40,9 @@ impl Terminal {
         let config = config.auto_add_history(true).completion_type(CompletionType::List).build();
         let history = MemHistory::with_config(&config);
         let mut editor = Editor::with_history(config, history).ok()?;
-        editor.set_helper(Some(Completion { session: session.clone() }));
-        Some(Terminal { editor, history: None, entered: VecDeque::new() })
+        editor
+            .set_helper(Some(Completion { session: session.clone(), has_text: Cell::new(false) }));
+        Some(Terminal { editor, history: None, entered: VecDeque::new(), is_interrupted: false })
     }
 
     /// Brings back the lines in this file, and adds new ones to it.
@@ -76,21 +79,35 @@ impl Console for Terminal {
                 }
                 return Some(Ok(line));
             }
-            match self.editor.readline(&(prompt, shown.as_str())) {
+            let read = self.editor.readline(&(prompt, shown.as_str()));
+            let had_text = self.editor.helper().is_some_and(|helper| helper.has_text.take());
+            match read {
                 Ok(text) => self.entered.extend(text.split('\n').map(str::to_owned)),
-                // Ctrl-C drops the line.
-                Err(ReadlineError::Interrupted) => {}
-                // So does a pasted byte that is not UTF-8.
-                Err(ReadlineError::Io(error)) if error.kind() == ErrorKind::InvalidData => {}
-                Err(_) => return None,
+                // Ctrl-C drops the line. On an empty one it ends the shell, as in Java.
+                Err(ReadlineError::Interrupted) if had_text => {}
+                Err(ReadlineError::Io(error)) if error.kind() == ErrorKind::InvalidData => {
+                    let why = "the line is not valid UTF-8. Set the terminal to UTF-8";
+                    return Some(Err(io::Error::other(why).into()));
+                }
+                Err(error) => {
+                    self.is_interrupted = matches!(error, ReadlineError::Interrupted);
+                    return None;
+                }
             }
         }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.is_interrupted
     }
 }
 
 /// Completion for the editor, with the nodes of the session.
 struct Completion {
     session: Session,
+    /// Whether the line has any. The editor does not tell that with Ctrl-C, but shows each state of
+    /// the line to the [`Hinter`].
+    has_text: Cell<bool>,
 }
 
 impl Completer for Completion {
@@ -134,6 +151,11 @@ impl Completion {
 
 impl Hinter for Completion {
     type Hint = String;
+
+    fn hint(&self, line: &str, _: usize, _: &Context<'_>) -> Option<String> {
+        self.has_text.set(!line.is_empty());
+        None
+    }
 }
 
 impl Highlighter for Completion {}

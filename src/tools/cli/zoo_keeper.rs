@@ -5,11 +5,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crossbeam_channel::Sender;
-
-use super::client_cnxn::{ClientCnxn, Effect, State, Target};
+use super::client_cnxn::{ClientCnxn, Effect, Pending, State, Target};
 use super::failure::{CallError, KeeperException};
-use super::notices::Notice;
+use super::notices::Notices;
 use super::watch_manager::{Registration, WatchKind};
 use crate::client::operation::{self, Operation};
 use crate::client::{ClientError, Reply};
@@ -17,8 +15,9 @@ use crate::common::path_utils::validate_path;
 use crate::jute::{Buffer, Jute};
 use crate::proto::messages::{
     AddWatchRequest, CreateRequest, CreateTtlRequest, DeleteRequest, ExistsRequest, GetAclRequest,
-    GetAllChildrenNumberRequest, GetChildren2Request, GetDataRequest, GetEphemeralsRequest,
-    ReconfigRequest, RemoveWatchesRequest, SetAclRequest, SetDataRequest, SyncRequest,
+    GetAllChildrenNumberRequest, GetChildren2Request, GetChildrenRequest, GetDataRequest,
+    GetEphemeralsRequest, ReconfigRequest, RemoveWatchesRequest, SetAclRequest, SetDataRequest,
+    SyncRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, AddWatchMode, ClientInfo, Code, CreateMode, Stat, WatcherType};
@@ -33,12 +32,9 @@ pub(super) struct ZooKeeper {
 /// The session of the moment, for the commands and for the completion of paths.
 pub(super) type Session = Rc<RefCell<Option<Rc<ZooKeeper>>>>;
 
-/// A multi that was sent.
-pub(super) type Pending = crossbeam_channel::Receiver<Result<Reply, ClientError>>;
-
 impl ZooKeeper {
     /// Starts to connect. `events` receives the events, and the causes of failures.
-    pub(super) fn connect(target: Target, events: Sender<Notice>) -> std::io::Result<ZooKeeper> {
+    pub(super) fn connect(target: Target, events: Notices) -> std::io::Result<ZooKeeper> {
         let chroot = target.chroot.clone();
         Ok(ZooKeeper { cnxn: ClientCnxn::start(target, events)?, chroot })
     }
@@ -118,7 +114,7 @@ impl ZooKeeper {
         let delete = |path: &String| Ok(MultiOp::Delete(self.delete_request(path, -1)?));
         let ops = paths.iter().map(delete).collect::<Result<_, CallError>>()?;
         let request = MultiOperationRecord { ops };
-        Ok(self.cnxn.submit(operation::Multi.code, request.to_bytes(), Effect::None))
+        Ok(self.cnxn.submit(operation::Multi.code, request.to_bytes()))
     }
 
     /// `getData`.
@@ -178,6 +174,36 @@ impl ZooKeeper {
         let effect = watching(watch, WatchKind::Child, &request.path);
         let response = self.call(operation::GetChildren2, &request, path, effect)?;
         Ok((response.children, response.stat))
+    }
+
+    /// `getChildren` for each of these nodes, all in flight together. The paths are the server's or
+    /// were checked before.
+    pub(super) fn children_of_all(
+        &self,
+        paths: &[String],
+        watch: bool,
+    ) -> Vec<Result<Vec<String>, CallError>> {
+        let responses = self.call_all(operation::GetChildren, paths, |path| {
+            let effect = watching(watch, WatchKind::Child, &path);
+            (GetChildrenRequest { path, watch }, effect)
+        });
+        responses.into_iter().map(|response| Ok(response?.children)).collect()
+    }
+
+    /// `setACL` in the same way.
+    pub(super) fn set_acl_of_all(
+        &self,
+        paths: &[String],
+        acl: &[Acl],
+        version: i32,
+    ) -> Vec<Result<(), CallError>> {
+        if let Err(error) = check_acl(acl) {
+            return vec![Err(error); paths.len()];
+        }
+        let responses = self.call_all(operation::SetAcl, paths, |path| {
+            (SetAclRequest { path: path.into(), acl: acl.to_vec(), version }, Effect::None)
+        });
+        responses.into_iter().map(|response| response.map(drop)).collect()
     }
 
     /// `getACL`.
@@ -270,9 +296,20 @@ impl ZooKeeper {
         path: &str,
         effect: Effect,
     ) -> Result<R, CallError> {
-        let reply = self.cnxn.call(op.code, request.to_bytes(), effect);
-        let response = reply.and_then(|reply| reply.decode());
-        response.map_err(|error| KeeperException::of(&error, path).into())
+        response(self.cnxn.call(op.code, request.to_bytes(), effect), path)
+    }
+
+    /// `request` gets the path with the chroot.
+    fn call_all<Q: Jute, R: Jute>(
+        &self,
+        op: Operation<Q, R>,
+        paths: &[String],
+        request: impl Fn(String) -> (Q, Effect),
+    ) -> Vec<Result<R, CallError>> {
+        let requests = paths.iter().map(|path| request(self.server_path(path)));
+        let requests = requests.map(|(request, effect)| (request.to_bytes(), effect)).collect();
+        let replies = self.cnxn.call_all(op.code, requests);
+        replies.into_iter().zip(paths).map(|(reply, path)| response(reply, path)).collect()
     }
 
     /// The path with the chroot.
@@ -282,6 +319,11 @@ impl ZooKeeper {
             _ => format!("{}{path}", self.chroot),
         }
     }
+}
+
+fn response<R: Jute>(reply: Result<Reply, ClientError>, path: &str) -> Result<R, CallError> {
+    let response = reply.and_then(|reply| reply.decode());
+    response.map_err(|error| KeeperException::of(&error, path).into())
 }
 
 fn watching(is_wanted: bool, kind: WatchKind, path: &str) -> Effect {

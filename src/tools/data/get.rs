@@ -37,7 +37,7 @@ pub(crate) struct GetArgs {
 pub(crate) fn run(args: &GetArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let servers = args.connection.servers(None)?;
     let path = servers.path(&args.path);
-    let mut pipeline = Pipeline::open(args.connection.load()?, &servers)?;
+    let mut pipeline = Pipeline::open(args.connection.load(&servers)?, &servers)?;
     let reply = pipeline.read(&[Request::get_data(&path)])?.take();
     let Some(GetDataResponse { data, stat }) = found(&reply, &path)? else {
         return Err(ToolError::unexpected(format!("{} does not exist on {servers}", args.path)));

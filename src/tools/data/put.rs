@@ -11,10 +11,11 @@ use crate::ToolError;
 use crate::client::{ClientError, Reply};
 use crate::common::os::exit_code::ExitCode;
 use crate::connection::ConnectionArgs;
+use crate::inherited_acl;
 use crate::jute::Buffer;
 use crate::output::Output;
 use crate::proto::messages::{CreateRequest, GetAclResponse, SetDataRequest, SetDataResponse};
-use crate::proto::{Acl, Code, CreateMode, OpCode, perms};
+use crate::proto::{Acl, Code, CreateMode, OpCode};
 use crate::transfer::node::{ancestors, parse_path};
 use crate::transfer::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
 
@@ -28,7 +29,7 @@ const HELP: &str = "\
 Examples:
   zabkeeper put /app/config config.json --create --servers zk1:2181
   v=$(zabkeeper get /app/config --data-version)
-  zabkeeper get /app/config | sed s/8/9/ | zabkeeper put /app/config --if-version $v --refuse-empty
+  zabkeeper get /app/config | sed s/8/9/ | zabkeeper put /app/config --if-version $v
 
 Exit codes: 0 written; 1 not written, or the connection was lost; 2 wrong arguments.";
 
@@ -41,15 +42,19 @@ pub(crate) struct PutArgs {
     path: String,
     /// The file with the value; standard input if it is - or left out.
     file: Option<PathBuf>,
-    /// Create the znode and its parents if they are missing: persistent, and open to everybody.
+    /// Create the znode and its parents if they are missing: persistent, and with the ACL of the
+    /// nearest existing ancestor.
     #[arg(long)]
     create: bool,
     /// Write only if the znode's dataVersion is N, which `get --data-version` prints.
     #[arg(long, value_name = "N", conflicts_with = "create")]
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     if_version: Option<i32>,
-    /// Change nothing if the input is empty, as it is after a failed command in a pipe.
+    /// Let an empty input erase the value. A failed command in a pipe gives such an input too.
     #[arg(long)]
+    allow_empty: bool,
+    /// Fail on an empty input even if the znode is new or empty.
+    #[arg(long, conflicts_with = "allow_empty")]
     refuse_empty: bool,
     #[command(flatten)]
     connection: ConnectionArgs,
@@ -57,7 +62,7 @@ pub(crate) struct PutArgs {
 
 pub(crate) fn run(args: &PutArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let servers = args.connection.servers(None)?;
-    let connector = args.connection.load()?;
+    let connector = args.connection.load(&servers)?;
     // A session would expire while a slow pipe is read.
     let value = read_value(args.file.as_deref())?;
     let bytes = value.len();
@@ -70,16 +75,15 @@ pub(crate) fn run(args: &PutArgs, out: &mut Output) -> Result<ExitCode, ToolErro
     let path = servers.path(&args.path);
     let mut pipeline = Pipeline::open(connector, &servers)?;
     let place = format!("{} on {servers}", args.path);
-    if args.create && create(&mut pipeline, &path, &value, out)? {
+    if args.create && create(&mut pipeline, &path, &value)? {
         out.note(&format!("Created {place}: {bytes} bytes, version 0"));
     } else {
-        let version = set(&mut pipeline, &path, value, args.if_version.unwrap_or(ANY_VERSION))?;
+        let seen = match bytes == 0 && !args.allow_empty {
+            true => version_if_empty(&mut pipeline, &path)?,
+            false => ANY_VERSION,
+        };
+        let version = set(&mut pipeline, &path, value, args.if_version.unwrap_or(seen))?;
         out.note(&format!("Set {place}: {bytes} bytes, version {version}"));
-    }
-    if bytes == 0 {
-        out.note(
-            "Warning: the input was empty, and so is the value now. --refuse-empty prevents that",
-        );
     }
     if bytes > READABLE_BYTES_MAX {
         out.note("To read a value of this length, Java's clients must raise jute.maxbuffer");
@@ -116,6 +120,22 @@ fn read_all(input: &mut dyn Read, name: &str) -> Result<Arc<[u8]>, ToolError> {
     Ok(value.into())
 }
 
+/// The version of a znode that has no value to lose. Errors: it may have one.
+fn version_if_empty(pipeline: &mut Pipeline, path: &str) -> Result<i32, ToolError> {
+    match pipeline.read(&[Request::get_acl(path)])?.take().decode() {
+        Ok(GetAclResponse { stat, .. }) if stat.data_length == 0 => Ok(stat.version),
+        Err(ClientError::Code(Code::NoNode)) => Err(missing(path)),
+        _ => Err(ToolError::unexpected(format!(
+            "Nothing was changed: the input is empty, and would erase the value of {path}. Check \
+             the command or the file that it comes from, or add --allow-empty"
+        ))),
+    }
+}
+
+fn missing(path: &str) -> ToolError {
+    ToolError::unexpected(format!("{path} does not exist. --create creates it"))
+}
+
 /// Returns the new version.
 fn set(
     pipeline: &mut Pipeline,
@@ -128,9 +148,7 @@ fn set(
     check_length(pipeline, &request)?;
     match write(pipeline, request)?.decode() {
         Ok(SetDataResponse { stat }) => Ok(stat.version),
-        Err(ClientError::Code(Code::NoNode)) => {
-            Err(ToolError::unexpected(format!("{path} does not exist. --create creates it")))
-        }
+        Err(ClientError::Code(Code::NoNode)) => Err(missing(path)),
         Err(ClientError::Code(Code::BadVersion)) => Err(ToolError::unexpected(format!(
             "Nothing was changed: the version of {path} is not {version}. Read the znode again"
         ))),
@@ -139,50 +157,32 @@ fn set(
 }
 
 /// Creates the znode with its value, so that no reader sees it empty. False if the znode exists.
-fn create(
-    pipeline: &mut Pipeline,
-    path: &str,
-    value: &Arc<[u8]>,
-    out: &mut Output,
-) -> Result<bool, ToolError> {
+fn create(pipeline: &mut Pipeline, path: &str, value: &Arc<[u8]>) -> Result<bool, ToolError> {
     if exists(pipeline, path)? {
         return Ok(false);
     }
-    let request = create_request(path, Some(Arc::clone(value)));
-    check_length(pipeline, &request)?;
-    let mut protected = None;
-    for parent in std::iter::once("/").chain(ancestors(path)) {
-        let acl = pipeline.read(&[Request::get_acl(parent)])?.take();
+    let request = |acl| create_request(path, Some(Arc::clone(value)), acl);
+    let acl = inherited_acl::read(pipeline, path)?;
+    check_length(pipeline, &request(acl))?;
+    // Each znode asks again, because another client may have been first, with a stricter ACL.
+    for parent in ancestors(path) {
         // A create would need a permission even if the parent exists.
-        if acl.code() == Some(Code::NoNode) {
-            is_created(&write(pipeline, create_request(parent, None))?, parent)?;
-        } else if is_protected(&acl) {
-            protected = Some(parent);
+        if !exists(pipeline, parent)? {
+            let acl = inherited_acl::read(pipeline, parent)?;
+            is_created(&write(pipeline, create_request(parent, None, acl))?, parent)?;
         }
     }
-    let is_new = is_created(&write(pipeline, request)?, path)?;
-    if is_new && let Some(parent) = protected {
-        out.note(&format!(
-            "Warning: {path} is open to everybody, although {parent} is not. ACLs are not \
-             inherited: use the shell's setAcl"
-        ));
-    }
-    Ok(is_new)
-}
-
-/// Whether the reply to getACL shows a znode in which not everybody may do everything.
-fn is_protected(reply: &Reply) -> bool {
-    let is_open = |it: &Acl| &*it.id.scheme == "world" && it.perms == perms::ALL;
-    !reply.decode().is_ok_and(|GetAclResponse { acl, .. }| acl.iter().any(is_open))
+    let acl = inherited_acl::read(pipeline, path)?;
+    is_created(&write(pipeline, request(acl))?, path)
 }
 
 fn exists(pipeline: &mut Pipeline, path: &str) -> Result<bool, ToolError> {
     Ok(pipeline.read(&[Request::get_acl(path)])?.take().code() != Some(Code::NoNode))
 }
 
-fn create_request(path: &str, data: Buffer) -> Request {
+fn create_request(path: &str, data: Buffer, acl: Vec<Acl>) -> Request {
     let flags = CreateMode::Persistent as i32;
-    let record = CreateRequest { path: path.into(), data, acl: Acl::open_unsafe(), flags };
+    let record = CreateRequest { path: path.into(), data, acl, flags };
     Request::new(OpCode::Create, &record)
 }
 

@@ -54,7 +54,7 @@ pub(crate) struct WatchArgs {
 
 pub(crate) fn run(args: &WatchArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let servers = args.connection.servers(None)?;
-    let connector = args.connection.load()?;
+    let connector = args.connection.load(&servers)?;
     let top = servers.path(&args.path);
     let mut session = WatchSession::open(&connector, &servers, &top)?;
     let mut watch = Watch { args, connector, servers, top, out };

@@ -54,7 +54,7 @@ impl Sessions {
             && self.owner.is_some()
             && self.options.connection.servers.is_some();
         let servers = self.options.connection.servers(self.hosts.as_ref().filter(|_| !has_both))?;
-        let connector = self.options.connection.load()?;
+        let connector = self.options.connection.load(&servers)?;
         let owned = match &self.owner {
             Some(path) => {
                 Some(owned_nodes(connector.session(&servers)?, &servers.path(path), out)?)

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use serde_json::Value;
 use zabkeeper_net::status::attempts::{ATTEMPT_DELAY, LATE, RETRY_PAUSE, Wait};
+use zabkeeper_net::status::survey::in_parallel;
 use zabkeeper_net::status::verdict::{Role, Server};
 
 use super::finder::Finder;
@@ -14,6 +16,7 @@ use crate::admin_client::{ANONYMOUS, AdminClient, Answer, Method, NoAnswer};
 use crate::client::Security;
 use crate::common::config::client_options::{self, ADMIN_CA, HEADING, TlsArgs};
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
+use crate::common::config::login_variables::{LoginVariables, is_same_host};
 use crate::common::net::host_and_port::{ADMIN_PORT, admin_address};
 use crate::common::net::net_utils::HostPort;
 use crate::connection::{self, ConnectionArgs, Connector, SHORT_TIMEOUT, Servers};
@@ -50,8 +53,11 @@ impl AdminOptions {
     pub(crate) fn members(&self, named: Option<&Hosts>) -> Result<Members, ToolError> {
         let given = named.map(|hosts| Servers { hosts: hosts.0.clone(), chroot: String::new() });
         let members = match &given {
-            Some(given) => self.named(&self.connection.admin_servers(given)?)?,
-            None => self.find(&self.connection.servers(None)?, self.connection.load()?)?,
+            Some(given) => self.named(&self.connection.servers(Some(given))?)?,
+            None => {
+                let servers = self.connection.servers(None)?;
+                self.find(&servers, self.connection.load(&servers)?)?
+            }
         };
         members.warnings.iter().for_each(|warning| eprintln!("Warning: {}", visible(warning)));
         Ok(members)
@@ -66,7 +72,7 @@ impl AdminOptions {
         let of_clients = Some(connector.security.clone()).filter(Security::has_tls);
         let finder = Finder {
             servers: servers.clone(),
-            tls: self.admin_tls()?.or(of_clients),
+            tls: self.admin_tls(LoginVariables::at(&servers.hosts))?.or(of_clients),
             identity: identity(connector.auth.as_ref())?,
             command_url: self.command_url.clone(),
             connector,
@@ -96,9 +102,12 @@ impl AdminOptions {
     pub(crate) fn named(&self, servers: &Servers) -> Result<Members, ToolError> {
         install_network(CLIENT_VARIABLES);
         let choice = self.connection.tls.choice().map_err(ToolError::usage)?;
-        let security = match self.admin_tls()? {
+        let variables = LoginVariables::if_own(|own| {
+            servers.hosts.iter().all(|host| own.iter().any(|own| is_same_host(own, host)))
+        });
+        let security = match self.admin_tls(variables)? {
             Some(security) => security,
-            None if choice == Some(true) => tls(&self.connection.tls)?,
+            None if choice == Some(true) => tls(&self.connection.tls, variables)?,
             None => Security::default(),
         };
         let timeout = self.connection.timeout()?.unwrap_or(SHORT_TIMEOUT);
@@ -112,20 +121,19 @@ impl AdminOptions {
         let probes =
             servers.hosts.iter().map(|it| client(it, ANONYMOUS, timeout.min(PROBE_TIMEOUT)));
         if may_be_client_ports(&Vec::from_iter(probes)) {
-            let found = self.find(servers, self.connection.load()?)?;
+            let found = self.find(servers, self.connection.load(servers)?)?;
             if found.all.iter().any(|it| !matches!(it.server.role, Role::Down | Role::Unknown)) {
                 return Ok(found);
             }
         }
-        let identity = identity(self.connection.auth()?.as_ref())?;
+        let variables = self.connection.announce(variables, servers);
+        let identity = identity(self.connection.auth(variables)?.as_ref())?;
         let mut warnings = Vec::new();
         if choice.is_none() && !security.has_tls() && client_options::java_flags_ask_for_tls() {
             let text = "zookeeper.client.secure is for client ports, so these admin ports are asked \
                         in plain text. Add --secure, or --secure=false";
-            // Scripts from before the variable name both the ports and the file on purpose.
-            if self.connection.auth_file.is_none() && identity.starts_with("digest") {
-                let refusal = format!("The password of ZABKEEPER_AUTH_FILE was not sent: {text}");
-                return Err(ToolError::usage(refusal));
+            if identity.starts_with("digest") {
+                return Err(ToolError::usage(format!("The password was not sent: {text}")));
             }
             warnings.push(text.to_owned());
         }
@@ -134,31 +142,67 @@ impl AdminOptions {
         }
         let probes = Vec::from_iter(servers.hosts.iter().map(|it| client(it, ANONYMOUS, timeout)));
         let late = await_members(&probes, self.connection.timeout()?);
-        let member = |address: &HostPort| Member {
+        let needs_proof = self.connection.auth_file.is_none() && identity.starts_with("digest");
+        let may_log_in = |probe: &AdminClient| {
+            !needs_proof || late.contains(&probe.address) || self.takes_variables(probe)
+        };
+        let logins = in_parallel(&probes, may_log_in);
+        let member = |(address, may_log_in): (&HostPort, bool)| Member {
             name: address.to_string(),
             server: Server::default(),
             client_port: None,
             admin: match late.contains(address) {
                 true => Err(LATE.to_owned()),
-                false => Ok(client(address, &identity, timeout)),
+                false => {
+                    Ok(client(address, if may_log_in { &identity } else { ANONYMOUS }, timeout))
+                }
             },
             timeout,
         };
         Ok(Members {
-            all: servers.hosts.iter().map(member).collect(),
+            all: servers.hosts.iter().zip(logins).map(member).collect(),
             warnings,
             ..Members::default()
         })
     }
 
+    /// Whether the password of the variable is meant for this admin port. One host may have the
+    /// servers of several ensembles, and the variable names only their ports for clients.
+    fn takes_variables(&self, admin: &AdminClient) -> bool {
+        let variables = LoginVariables::if_own(|own| {
+            let Ok(answer) = admin.run(Method::Get, "configuration?instance=true", admin.timeout)
+            else {
+                return false;
+            };
+            let port = answer.get("client_port").and_then(Value::as_u64);
+            let is_named =
+                |it: &HostPort| is_same_host(it, &admin.address) && port == Some(it.port.into());
+            // With TLS, or with forwarded ports, the variable has other numbers.
+            let instance = answer.get("instance").and_then(Value::as_str);
+            own.iter().any(is_named) || instance.is_some_and(|it| self.has_instance(own, it))
+        });
+        self.connection.announce(variables, &admin.address) == LoginVariables::Apply
+    }
+
+    /// Whether a member of the ensemble at `hosts` has the admin server with this `instance`.
+    fn has_instance(&self, hosts: &[HostPort], instance: &str) -> bool {
+        let servers = Servers { hosts: hosts.to_vec(), chroot: String::new() };
+        self.connection.load(&servers).is_ok_and(|connector| {
+            let members = connector.survey(hosts, false).servers;
+            let mut listeners =
+                members.iter().filter_map(|it| it.admin.as_ref()?.listener.as_ref());
+            listeners.any(|listener| listener.instance.as_deref() == Some(instance))
+        })
+    }
+
     /// TLS with the admin ports' own CA, if there is one.
-    fn admin_tls(&self) -> Result<Option<Security>, ToolError> {
+    fn admin_tls(&self, variables: LoginVariables) -> Result<Option<Security>, ToolError> {
         let flags = &self.connection.tls;
         let ca = match flags.secure {
             Some(false) => self.admin_ca.clone(),
             _ => client_options::file(self.admin_ca.as_deref(), ADMIN_CA),
         };
-        ca.map(|ca| tls(&TlsArgs { ca: Some(ca), ..flags.clone() })).transpose()
+        ca.map(|ca| tls(&TlsArgs { ca: Some(ca), ..flags.clone() }, variables)).transpose()
     }
 }
 
@@ -214,8 +258,8 @@ fn ask_for_leader(client: AdminClient) -> Result<Answer, NoAnswer> {
     client.run(Method::Get, "leader", client.timeout)
 }
 
-fn tls(flags: &TlsArgs) -> Result<Security, ToolError> {
-    connection::tls(flags, &client_properties(CLIENT_VARIABLES, NO_FILE)?)
+fn tls(flags: &TlsArgs, variables: LoginVariables) -> Result<Security, ToolError> {
+    connection::tls(flags, &client_properties(CLIENT_VARIABLES, NO_FILE)?, variables)
 }
 
 /// The value of the header `Authorization`.

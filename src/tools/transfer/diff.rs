@@ -13,6 +13,7 @@ use super::pipeline::Pipeline;
 use super::report::Report;
 use super::walk::Walk;
 use crate::ToolError;
+use crate::common::config::login_variables::LoginVariables;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::order::compare_paths;
 use crate::connection::{ConnectionArgs, Connector, Servers};
@@ -62,25 +63,37 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
         return Err(ToolError::usage("Only one side can be standard input"));
     }
     // Kerberos may restart the process, which would lose what was read from a pipe.
-    let connects = is_ensemble(&args.first) || args.second.as_deref().is_none_or(is_ensemble);
-    let connector = connects.then(|| args.connection.load()).transpose()?;
-    let named = std::iter::once(&args.first).chain(&args.second).filter(|it| is_ensemble(it));
-    for servers in named.filter_map(|text| text.parse().ok()) {
-        args.connection.warn_of_other_login(&servers, PartialEq::eq);
-    }
-    let first = Operand::open(&args.first, true)?;
-    let second = match &args.second {
-        Some(second) => Operand::open(second, false)?,
-        None => {
-            let servers = args.connection.servers(None)?;
+    let mut loaded: Option<(LoginVariables, Connector)> = None;
+    let mut reach = |text: Option<&String>| -> Result<_, ToolError> {
+        let servers = match text {
+            Some(text) if !is_ensemble(text) => return Ok(None),
+            Some(text) => text.parse::<Servers>().map_err(|error| {
+                ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
+            })?,
+            None => args.connection.servers(None)?,
+        };
+        // A file of the options may be a pipe, which can be read only once.
+        let variables = args.connection.login_variables(&servers);
+        let connector = match loaded.take().filter(|(earlier, _)| *earlier == variables) {
+            Some((_, connector)) => connector,
+            None => args.connection.load(&servers)?,
+        };
+        loaded = Some((variables, connector.clone()));
+        Ok(Some((servers, connector)))
+    };
+    let (at_first, at_second) = (reach(Some(&args.first))?, reach(args.second.as_ref())?);
+    let first = Operand::open(&args.first, at_first, true)?;
+    let second = match (&args.second, at_second) {
+        (None, Some((servers, connector))) => {
             let top = servers.path(first.top().unwrap_or("/"));
-            Operand::Ensemble(servers, Some(top))
+            Operand::Ensemble(servers, Box::new(connector), Some(top))
         }
+        (text, ensemble) => Operand::open(text.as_deref().unwrap_or_default(), ensemble, false)?,
     };
     let first_top = first.top().or(second.top()).unwrap_or("/").to_owned();
     let second_top = second.top().unwrap_or(&first_top).to_owned();
-    let mut first = first.nodes(&first_top, connector.clone(), true)?;
-    let mut second = second.nodes(&second_top, connector, false)?;
+    let mut first = first.nodes(&first_top, true)?;
+    let mut second = second.nodes(&second_top, false)?;
     let (mut left, mut right) = (first.next().transpose()?, second.next().transpose()?);
     while !report.out.is_closed() {
         let order = match (&left, &right) {
@@ -119,17 +132,18 @@ type Nodes = Box<dyn Iterator<Item = Result<Node, ToolError>>>;
 enum Operand {
     Export(Nodes, String),
     /// With the top of the subtree, if it is named.
-    Ensemble(Servers, Option<String>),
+    Ensemble(Servers, Box<Connector>, Option<String>),
 }
 
 impl Operand {
-    fn open(text: &str, shows_progress: bool) -> Result<Operand, ToolError> {
-        if is_ensemble(text) {
-            let servers = text.parse::<Servers>().map_err(|error| {
-                ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
-            })?;
+    fn open(
+        text: &str,
+        ensemble: Option<(Servers, Connector)>,
+        shows_progress: bool,
+    ) -> Result<Operand, ToolError> {
+        if let Some((servers, connector)) = ensemble {
             let top = text.contains('/').then(|| servers.path("/"));
-            return Ok(Operand::Ensemble(servers, top));
+            return Ok(Operand::Ensemble(servers, Box::new(connector), top));
         }
         let file = export_file::open(text)?;
         let input: Box<dyn Read> =
@@ -142,22 +156,16 @@ impl Operand {
     fn top(&self) -> Option<&str> {
         match self {
             Operand::Export(_, root) => Some(root),
-            Operand::Ensemble(_, top) => top.as_deref(),
+            Operand::Ensemble(_, _, top) => top.as_deref(),
         }
     }
 
-    fn nodes(
-        self,
-        top: &str,
-        connector: Option<Connector>,
-        shows_progress: bool,
-    ) -> Result<Nodes, ToolError> {
-        let servers = match self {
+    fn nodes(self, top: &str, shows_progress: bool) -> Result<Nodes, ToolError> {
+        let (servers, connector) = match self {
             Operand::Export(nodes, _) => return Ok(nodes),
-            Operand::Ensemble(servers, _) => servers,
+            Operand::Ensemble(servers, connector, _) => (servers, *connector),
         };
-        let gone = || ToolError::unexpected(format!("{servers}: the file was removed"));
-        let pipeline = Pipeline::open(connector.ok_or_else(gone)?, &servers)?;
+        let pipeline = Pipeline::open(connector, &servers)?;
         let named = move |error: ToolError| ToolError::unexpected(format!("{servers}: {error}"));
         let mut walk = Walk::start(pipeline, top).map_err(&named)?;
         let mut progress = shows_progress.then(|| walk.progress());

@@ -38,7 +38,7 @@ pub(crate) struct ExportArgs {
 pub(crate) fn run(args: &ExportArgs, out: &mut Output) -> Result<ExitCode, ToolError> {
     let servers = args.connection.servers(None)?;
     let top = servers.path(&args.path);
-    let mut walk = Walk::start(Pipeline::open(args.connection.load()?, &servers)?, &top)?;
+    let mut walk = Walk::start(Pipeline::open(args.connection.load(&servers)?, &servers)?, &top)?;
     let mut progress = (!io::stdout().is_terminal()).then(|| walk.progress());
     let mut count = 0;
     out.println(format_args!("{}", first_line(&args.path)));

@@ -64,7 +64,8 @@ pub(crate) fn run(args: &ImportArgs, out: &mut Output) -> Result<ExitCode, ToolE
 }
 
 fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value), ToolError> {
-    let (servers, connector) = (args.connection.servers(None)?, args.connection.load()?);
+    let servers = args.connection.servers(None)?;
+    let connector = args.connection.load(&servers)?;
     let mut file = export_file::open(&args.file)?;
     let (copy, start) = match file.metadata()?.is_file() {
         true => (None, file.stream_position()?),

@@ -68,7 +68,7 @@ pub(super) fn is_same_acl(a: &[Acl], b: &[Acl]) -> bool {
 }
 
 /// Whether the server has replaced the hashes with `x`, as it does for a client without ADMIN.
-pub(super) fn is_masked(acl: &[Acl]) -> bool {
+pub(crate) fn is_masked(acl: &[Acl]) -> bool {
     let mut digests = acl.iter().filter(|entry| &*entry.id.scheme == "digest").peekable();
     digests.peek().is_some()
         && digests.all(|entry| entry.id.id.ends_with(":x"))

@@ -67,14 +67,19 @@ impl TlsArgs {
         self.ca.is_some() || self.cert.is_some() || self.key.is_some()
     }
 
-    /// `settings` with the files that flags or variables name. Errors: one is missing.
-    pub fn apply(&self, mut settings: TlsSettings) -> Result<TlsSettings, String> {
+    /// `settings` with the CA of the flag or the variable, and with this certificate.
+    pub(super) fn apply(
+        &self,
+        mut settings: TlsSettings,
+        cert: Option<PathBuf>,
+        key: Option<PathBuf>,
+    ) -> Result<TlsSettings, String> {
         if let Some(ca) = file(self.ca.as_deref(), CA) {
             (settings.trust_store_type, settings.trust_store_location) =
                 (store_type(&ca), Some(ca));
         }
-        settings.key_file = file(self.key.as_deref(), KEY);
-        if let Some(cert) = file(self.cert.as_deref(), CERT) {
+        settings.key_file = key;
+        if let Some(cert) = cert {
             settings.client_key_store_location = None; // It would win over the flag.
             (settings.key_store_type, settings.key_store_location) =
                 (store_type(&cert), Some(cert));

@@ -26,6 +26,7 @@ pub mod jvm_properties;
 mod leader_priority;
 mod listener_settings;
 mod logging_settings;
+pub mod login_variables;
 mod lost_members;
 mod maintenance_settings;
 mod misreading;

@@ -37,7 +37,8 @@ const RECOVERY_NANOS_MAX: u64 = 60_000_000_000;
 /// Runs the clients and the command, and measures.
 pub fn maintenance(args: &MaintenanceArgs) -> anyhow::Result<Report> {
     ensure!(
-        args.common.security.login().is_none() && args.common.security.auth_file.is_none(),
+        args.common.security.login(&args.servers).is_none()
+            && args.common.security.auth_file.is_none(),
         ArgumentError("--auth-file or --sasl does not go with sessions that come back")
     );
     let servers = args.common.security.servers(&args.servers)?;
