@@ -13,7 +13,8 @@ Usage: scripts/bench-transfer.sh [OPTION]...
   --quick           2,000 znodes: a check, not a measurement
   --dir DIR         directory for data, removed afterwards (default: below TMPDIR)
 
-It measures the time and peak memory of import, export, diff and restore --to-server.
+It measures the time and peak memory of import, export, diff and restore --to-server, and of the
+shell's ls -R, which should take at most twice as long as export.
 It prints a table in Markdown, and needs GNU time and jq.
 ZABKEEPER is the binary to measure; by default target/release/zabkeeper, built when missing.
 EOF
@@ -90,6 +91,8 @@ for size in $((nodes / 10)) "$nodes"; do
     measure import import "$work/tree" --servers "$servers"
     measure export export /app --servers "$servers"
     cmp "$work/tree" "$work/out" || die "the export differs from what was imported"
+    measure 'ls -R' cli -q -server "$servers" ls -R /app
+    (($(wc -l <"$work/out") == size)) || die "ls -R has not listed $size znodes"
     "$bin" backup --conf "$cluster/$(with_role leader)/zoo.cfg" --to "$work/backup-$size" >&2
     start_cluster ours 3
     measure 'restore --to-server' restore --from "$work/backup-$size" --subtree /app --to-server "$servers"
@@ -100,5 +103,9 @@ printf '%s; %s children of each parent\n\n' "$(machine_and_binary)" "$children"
 sort -s -k 1,1 "$results" |
     awk -F '\t' '{ printf "%s\t%d\t%.2f\t%.1f\t%.0f\n", $1, $2, $3, $3 * 1e6 / $2, $4 / 1024 }' |
     markdown_table 1 command znodes seconds 'µs per znode' 'peak memory, MiB'
+awk -F '\t' '$1 == "export" { export = $3 }
+    $1 == "ls -R" && export > 0 {
+        printf "\nls -R of %d znodes beside export: %.2f times as long (goal: at most 2)\n", $2, $3 / export
+    }' "$results"
 median <"$work/starts" |
     awk '{ printf "\nserver --temporary, to the first write: %.0f ms (median of 11)\n", $1 / 1000 }'
