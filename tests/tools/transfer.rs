@@ -257,7 +257,7 @@ fn a_partial_restore_takes_few_transactions_and_keeps_the_kinds_of_nodes() {
 
     let mut empty = Site::start(Target::Zabkeeper, &properties);
     let to = empty.server.connect_string();
-    let restore = format!("restore --from store --subtree /app --to-server {to}");
+    let restore = format!("restore --from store --subtree /app --to-server {to} --auth-file owner");
     let secure =
         format!("version && CLIENT_JVMFLAGS=-Dzookeeper.client.secure=true zabkeeper {restore}");
     assert!(site.run(&secure).code != Some(0) && !empty.has("/app"), "TLS was asked for");
