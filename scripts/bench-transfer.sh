@@ -54,9 +54,10 @@ print_tree() {
         BEGIN {
             print "{\"format\":\"zabkeeper-export\",\"version\":1,\"root\":\"/app\"}"
             node("/app")
+            # Names with ten digits would make import raise the sequence counters.
             for (n = 0; n < size - 1; n++) {
-                if (n % (children + 1) == 0) node(folder = sprintf("/app/%010d", n))
-                else node(sprintf("%s/%010d", folder, n))
+                if (n % (children + 1) == 0) node(folder = sprintf("/app/n%09d", n))
+                else node(sprintf("%s/n%09d", folder, n))
             }
             print "{\"end\":true}"
         }'
