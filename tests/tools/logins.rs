@@ -79,6 +79,22 @@ fn the_password_of_the_variable_stays_with_its_servers() {
 }
 
 #[test]
+fn a_named_admin_port_is_recognised_where_the_variable_has_another_port() {
+    let (certificates, secure) =
+        (Certificates::generated("prime256v1", "/CN=c"), Port::claim().unwrap());
+    let port = format!("secureClientPort={}", secure.number());
+    let (own, admin) = start(&[&port, &certificates.conf("ssl.").join("\n")]);
+    let (ca, cert) = (certificates.trust_store(), certificates.key_store());
+    let variables = format!(
+        "ZABKEEPER_SERVERS={} ZABKEEPER_CA={} ZABKEEPER_CERT={}",
+        secure.addr(),
+        ca.display(),
+        cert.display()
+    );
+    run(&own, &format!("{variables} zabkeeper du {} /app --secure=false", admin.addr())).done();
+}
+
+#[test]
 fn the_shell_takes_its_login_to_no_other_server() {
     let [(own, _), (other, _)] = [(); 2].map(|()| start(&[]));
     let lines = format!("whoami\nconnect {}\nwhoami\nconnect {}\nwhoami", other.addr(), own.addr());

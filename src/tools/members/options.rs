@@ -14,7 +14,7 @@ use super::member::{Member, Members};
 use crate::ToolError;
 use crate::admin_client::{ANONYMOUS, AdminClient, Answer, Method, NoAnswer};
 use crate::client::Security;
-use crate::common::config::client_options::{self, ADMIN_CA, HEADING, TlsArgs};
+use crate::common::config::client_options::{self, ADMIN_CA, AUTH_FILE, HEADING, SERVERS, TlsArgs};
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::config::login_variables::{LoginVariables, is_same_host};
 use crate::common::net::host_and_port::{ADMIN_PORT, admin_address};
@@ -181,13 +181,23 @@ impl AdminOptions {
             let instance = answer.get("instance").and_then(Value::as_str);
             own.iter().any(is_named) || instance.is_some_and(|it| self.has_instance(own, it))
         });
-        self.connection.announce(variables, &admin.address) == LoginVariables::Apply
+        if variables == LoginVariables::LeftOut {
+            eprintln!(
+                "The login of {AUTH_FILE} is not sent to {}, which has not answered as a member of \
+                 {SERVERS}. To log in there, add --auth-file",
+                admin.address
+            );
+        }
+        variables == LoginVariables::Apply
     }
 
     /// Whether a member of the ensemble at `hosts` has the admin server with this `instance`.
     fn has_instance(&self, hosts: &[HostPort], instance: &str) -> bool {
         let servers = Servers { hosts: hosts.to_vec(), chroot: String::new() };
-        self.connection.load(&servers).is_ok_and(|connector| {
+        // `--secure=false` is meant for the named admin ports.
+        let mut flags = self.connection.clone();
+        flags.tls.secure.take_if(|is_secure| !*is_secure);
+        flags.load(&servers).is_ok_and(|connector| {
             let members = connector.survey(hosts, false).servers;
             let mut listeners =
                 members.iter().filter_map(|it| it.admin.as_ref()?.listener.as_ref());
