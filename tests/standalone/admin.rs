@@ -545,17 +545,21 @@ fn the_page_shows_a_client_as_far_as_the_reader_may_see_it() {
     };
     let (all, session) = (ask("/page/clients", ""), client.session_id().to_string());
     let row = all["connections"].as_array().unwrap().iter().find(|row| row["session"] == *session);
-    let path = format!("/page/client?id={}&session={session}", row.unwrap()["id"]);
+    let (path, address) = (format!("/page/client?session={session}"), &row.unwrap()["address"]);
     let some = json!({"has_more": true, "paths": ["/lock"]});
-    assert_eq!(ask(&path, ""), json!({"watches": some, "ephemerals": some}));
+    assert_eq!(
+        ask(&path, ""),
+        json!({"is_global": true, "address": address, "watches": some, "ephemerals": some})
+    );
     let both = json!({"has_more": false, "paths": ["/hidden/lock", "/lock"]});
     let identities = ["digest:bob", "ip:127.0.0.1"];
     assert_eq!(
         ask(&path, "digest bob:secret"),
-        json!({"identities": identities, "watches": both, "ephemerals": both})
+        json!({"is_global": true, "address": address, "identities": identities,
+               "watches": both, "ephemerals": both})
     );
     assert_eq!(get_as(&server, &path, "world anyone").status, 401);
-    for wrong in [&format!("{path}0"), "/page/client", "/page/client?id=-1"] {
+    for wrong in ["/page/client", "/page/client?session=0x0", "/page/holder?session=1"] {
         assert_eq!(get_as(&server, wrong, "").status, 404, "{wrong}");
     }
 }

@@ -10,10 +10,13 @@ use crate::http::Response;
 const HTML: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
 /// In the order in which the browser reads them.
-const SCRIPTS: [&str; 6] = [
+const SCRIPTS: [&str; 9] = [
     include_str!("script/common.js"),
     include_str!("script/charts.js"),
+    include_str!("script/sessions.js"),
+    include_str!("script/node.js"),
     include_str!("script/tree.js"),
+    include_str!("script/sign_in.js"),
     include_str!("script/ensemble.js"),
     include_str!("script/heaviest.js"),
     include_str!("script/page.js"),

@@ -13,8 +13,11 @@ use crate::json::Json;
 use crate::process_view::ProcessView;
 use crate::proto::{ServerId, Zxid};
 use crate::server::report::{LearnerReport, ViewReport};
-use crate::status::verdict::{Ensemble, Role, Server, TreeSize, lag, round_trip};
+use crate::status::verdict::{Answer, Ensemble, Role, Server, TreeSize, lag, round_trip};
 use crate::tls::context::TlsContext;
+
+/// The page asks every two seconds. Older answers are from before a pause, and permit no stop.
+const VERDICT_AGE_MS_MAX: i64 = 5000;
 
 /// Describes the members.
 pub(super) struct Members {
@@ -77,7 +80,7 @@ impl Members {
                 }
                 json.percentiles("sync_us", server.timings.sync);
                 json.percentiles("round_trip_us", round_trip(&ensemble.servers, Some(id)));
-                let (answer, reason) = ensemble.can_stop(id);
+                let (answer, reason) = heard.can_stop(&ensemble, id, now_ms - answered_ms);
                 json.key("can_stop").text(answer.name());
                 json.key("reason").text(&reason);
                 if let Some(lag) = heard.lag(id, &own).filter(|_| server.is_up()) {
@@ -185,6 +188,26 @@ impl Heard<'_> {
             }
         };
         Server { role, note: note.map(str::to_owned), ..said }
+    }
+
+    /// Only a voter's own answer tells of its files and its disk, so a yes needs those of all that stay.
+    fn can_stop(&self, ensemble: &Ensemble, id: ServerId, age_ms: i64) -> (Answer, String) {
+        let verdict = ensemble.can_stop(id);
+        let has_answered = |id: &ServerId| {
+            age_ms <= VERDICT_AGE_MS_MAX && self.answers.get(id).is_some_and(|it| it.role.serves())
+        };
+        let up = ensemble.servers.iter().filter(|server| server.is_up()).filter_map(|it| it.id);
+        let mut staying =
+            up.filter(|it| ![id, self.view.id].contains(it) && ensemble.is_voter(*it));
+        match staying.find(|it| !has_answered(it)) {
+            Some(other) if verdict.0 == Answer::Yes && ensemble.is_voter(id) => (
+                Answer::Unknown,
+                format!(
+                    "Server {other} has not told the state of its files. zabkeeper status asks it."
+                ),
+            ),
+            _ => verdict,
+        }
     }
 
     fn learner(&self, id: ServerId) -> Option<&LearnerReport> {

@@ -10,9 +10,10 @@
 //! | `/` | the page, as one document |
 //! | `/page/overview` | the server and its ensemble |
 //! | `/page/history?since=N` | figures of the last ten minutes, after sample N |
-//! | `/page/clients` | connections |
+//! | `/page/clients?contains=TEXT` | connections |
 //! | `/page/top`, `/page/du?path=P&sort=S` | the answers of these commands |
-//! | `/page/client?id=N&session=S` | the identities, watches and ephemeral nodes of one of them |
+//! | `/page/client?session=S` | the ephemeral nodes of a session, and its connection to this server |
+//! | `/page/holder?session=S` | the other member to which it is connected |
 //! | `/page/node?path=P&after=NAME&contains=TEXT` | a node, and a part of its children |
 //! | `/page/data?path=P` | all data of a node, as they are |
 
@@ -20,6 +21,7 @@ mod client;
 mod clients;
 mod document;
 mod history;
+mod holder;
 mod json_response;
 mod members;
 mod node;
@@ -54,6 +56,8 @@ pub(super) struct Page {
     history: History,
     members: Members,
     resources: Resources,
+    /// Those for a session at the other members. They must not hold up a snapshot.
+    searches: LongCommands,
 }
 
 impl Page {
@@ -69,6 +73,7 @@ impl Page {
             history: History::start(metrics, &process.current_server)?,
             members: Members::start(process, resources.client_tls.clone())?,
             resources,
+            searches: LongCommands::new(),
         })
     }
 
@@ -107,7 +112,17 @@ impl Page {
                 None => Err((503, "Other commands take too long")),
             },
             "/page/history" => Ok(self.history.answer(request.parameter("since"))),
-            "/page/clients" => self.with_server(|server| Ok(clients::clients(server.cnxns()))),
+            "/page/clients" => self.with_server(|server| {
+                Ok(clients::clients(
+                    server.cnxns(),
+                    request.parameter("contains").unwrap_or_default(),
+                ))
+            }),
+            "/page/holder" => client::session(request).and_then(|session| {
+                let permit = self.searches.acquire(request.end_signal());
+                let _permit = permit.ok_or((503, "Other searches take too long"))?;
+                Ok(holder::holder(&self.process, self.resources.client_tls.as_deref(), session))
+            }),
             "/page/node" => self.with_server(|server| {
                 let viewer = authorizer.admit(request)?;
                 let after: Vec<&str> = request.parameters("after").collect();

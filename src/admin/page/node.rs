@@ -13,7 +13,7 @@ use crate::common::text::to_hex;
 use crate::http::Response;
 use crate::json::Json;
 use crate::jute::Buffer;
-use crate::proto::{Acl, EphemeralType, Stat, perms};
+use crate::proto::{Acl, EphemeralType, SessionId, Stat, perms};
 use crate::server::state::zk_database::ZkDatabase;
 use crate::tree::{DataTree, NodeRef};
 
@@ -207,6 +207,9 @@ fn describe(node: &NodeSummary, json: &mut Json) {
     json.key("child_count").integer(node.stat.num_children);
     json.key("data_length").integer(node.stat.data_length);
     json.key("modified_ms").integer(node.stat.mtime);
+    if node.kind == EphemeralType::Normal {
+        json.key("session").text(&SessionId(node.stat.ephemeral_owner).to_string());
+    }
 }
 
 fn describe_stat(stat: &Stat, json: &mut Json) {
@@ -270,7 +273,7 @@ fn letters(perms: i32) -> String {
 mod tests {
     use super::*;
     use crate::proto::txn::CreateTxn;
-    use crate::proto::{OpCode, SessionId, Txn, TxnHeader, Zxid};
+    use crate::proto::{OpCode, Txn, TxnHeader, Zxid};
     use crate::tree::{NoWatches, TreeOptions};
 
     fn tree_with<'a>(paths: impl IntoIterator<Item = &'a str>) -> DataTree {

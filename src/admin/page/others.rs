@@ -21,7 +21,7 @@ use crate::common::thread::{self, OwnedThread};
 use crate::common::time;
 use crate::process_view::ProcessView;
 use crate::proto::ServerId;
-use crate::server::report::{ServerReport, admin_facts, reach, timings, tls_addresses};
+use crate::server::report::{ServerReport, ViewReport, admin_facts, reach, timings, tls_addresses};
 use crate::server::version;
 use crate::status::srvr;
 use crate::status::survey::{client_address, own_host};
@@ -54,11 +54,11 @@ pub(super) struct Others {
 
 /// Where a member is asked.
 #[derive(Debug)]
-struct Place {
-    address: HostPort,
-    has_tls: bool,
+pub(super) struct Place {
+    pub address: HostPort,
+    pub has_tls: bool,
     /// False if the port is only that of this server.
-    is_certain: bool,
+    pub is_certain: bool,
 }
 
 impl Others {
@@ -129,10 +129,47 @@ fn ask_all(
 ) -> Answers {
     let mut answers = Answers::new();
     let Some(view) = process.member().map(|member| member.view_report()) else { return answers };
-    let mut members = view.members();
+    let mut members = places(process, &view);
     // The leader first, so that nobody seems to lag because it was asked earlier.
-    members.sort_by_key(|member| Some(member.id) != view.leader);
-    let listeners = &process.config().listeners;
+    members.sort_by_key(|(id, _)| Some(*id) != view.leader);
+    for (id, place) in &members {
+        if asked.try_recv() == Err(TryRecvError::Disconnected) {
+            break;
+        }
+        if *id == view.id {
+            answers.insert(*id, describe_self(process));
+        } else if let Some(place) = place {
+            let answer = match versions.get(id) {
+                Some(version) => ask(place, srvr::timings_argument(Some(version)), TIMEOUT, tls),
+                None => ask_first(place, tls),
+            };
+            let server = answer.unwrap_or_else(|(role, error)| {
+                let is_certain = place.is_certain || versions.contains_key(id);
+                let role = if is_certain { role } else { Role::Unknown };
+                Server::silent(role, format!("no answer at {}: {error}", place.address))
+            });
+            answers.insert(*id, server);
+        }
+    }
+    let servers = answers.iter().map(|(id, server)| Server { id: Some(*id), ..server.clone() });
+    let followers = Ensemble::our_followers(&Vec::from_iter(servers));
+    for (id, place) in members.iter().filter(|(id, _)| followers.contains(id)) {
+        let reach = match place {
+            _ if asked.try_recv() == Err(TryRecvError::Disconnected) => break,
+            _ if *id == view.id => process.current_server.get().map(|it| reach(&it, &followers)),
+            Some(place) => {
+                ask(place, &Reach::question(&followers), REACH_TIMEOUT, tls).ok().map(|it| it.reach)
+            }
+            None => None,
+        };
+        answers.entry(*id).or_default().reach = reach.unwrap_or_default();
+    }
+    answers
+}
+
+/// All members, and where they are asked.
+pub(super) fn places(process: &ProcessView, view: &ViewReport) -> Vec<(ServerId, Option<Place>)> {
+    let (members, listeners) = (view.members(), &process.config().listeners);
     let plain = listeners.client_port.map(|port| (port, false));
     let own_port = plain.or(listeners.secure_client_port.map(|port| (port, true)));
     let listed = tls_addresses(&process.config().admin.tls_address_file);
@@ -140,40 +177,7 @@ fn ask_all(
         Some(address) => Some(Place { address: address.clone(), has_tls: true, is_certain: true }),
         None => place(member, &members, own_port),
     };
-    for member in &members {
-        if asked.try_recv() == Err(TryRecvError::Disconnected) {
-            break;
-        }
-        if member.id == view.id {
-            answers.insert(member.id, describe_self(process));
-        } else if let Some(place) = place_of(member) {
-            let version = versions.get(&member.id).map(String::as_str);
-            let server = ask(&place, srvr::timings_argument(version), TIMEOUT, tls).unwrap_or_else(
-                |(role, error)| {
-                    let is_certain = place.is_certain || versions.contains_key(&member.id);
-                    let role = if is_certain { role } else { Role::Unknown };
-                    Server::silent(role, format!("no answer at {}: {error}", place.address))
-                },
-            );
-            answers.insert(member.id, server);
-        }
-    }
-    let servers = answers.iter().map(|(id, server)| Server { id: Some(*id), ..server.clone() });
-    let followers = Ensemble::our_followers(&Vec::from_iter(servers));
-    for member in members.iter().filter(|member| followers.contains(&member.id)) {
-        let reach = match place_of(member) {
-            _ if asked.try_recv() == Err(TryRecvError::Disconnected) => break,
-            _ if member.id == view.id => {
-                process.current_server.get().map(|it| reach(&it, &followers))
-            }
-            Some(place) => ask(&place, &Reach::question(&followers), REACH_TIMEOUT, tls)
-                .ok()
-                .map(|it| it.reach),
-            None => None,
-        };
-        answers.entry(member.id).or_default().reach = reach.unwrap_or_default();
-    }
-    answers
+    members.iter().map(|member| (member.id, place_of(member))).collect()
 }
 
 /// The address for clients. Without one in the configuration it is `own_port`, with or without TLS,
@@ -199,6 +203,18 @@ fn place(
     })
 }
 
+/// Asks a member whose version is not known. Only a zabkeeper may be asked for more.
+pub(super) fn ask_first(
+    place: &Place,
+    tls: Option<&TlsContext>,
+) -> Result<Server, (Role, io::Error)> {
+    let server = ask(place, "", TIMEOUT, tls)?;
+    match srvr::timings_argument(server.version.as_deref()) {
+        "" => Ok(server),
+        argument => ask(place, argument, TIMEOUT, tls),
+    }
+}
+
 /// An error comes with what it says about the member.
 fn ask(
     place: &Place,
@@ -206,21 +222,24 @@ fn ask(
     timeout: Duration,
     tls: Option<&TlsContext>,
 ) -> Result<Server, (Role, io::Error)> {
-    let address = Resolver::system().resolve(&place.address, TIMEOUT);
-    let wire = address.and_then(|address| Wire::connect(&address, TIMEOUT));
-    let wire = wire.map_err(|error| (Role::Down, error))?;
-    let exchange = || {
-        if place.has_tls {
-            let tls = tls.ok_or_else(|| io::Error::other("this server has no key for TLS"))?;
-            tls.connect(&wire, &place.address.host, Instant::now() + TIMEOUT)?;
-        }
-        srvr::ask(&wire, argument, timeout)
-    };
-    // The first handshake of a JVM takes long.
-    exchange().map_err(|error| match error.kind() {
+    srvr::ask(&connect(place, tls)?, argument, timeout).map_err(|error| match error.kind() {
+        // The first answer of a JVM over TLS takes long.
         ErrorKind::TimedOut | ErrorKind::WouldBlock if !place.has_tls => (Role::Down, error),
         _ => (Role::Unknown, error),
     })
+}
+
+/// An error comes with what it says about the member.
+pub(super) fn connect(place: &Place, tls: Option<&TlsContext>) -> Result<Wire, (Role, io::Error)> {
+    let address = Resolver::system().resolve(&place.address, TIMEOUT);
+    let wire = address.and_then(|address| Wire::connect(&address, TIMEOUT));
+    let wire = wire.map_err(|error| (Role::Down, error))?;
+    if place.has_tls {
+        let tls = tls.ok_or_else(|| io::Error::other("this server has no key for TLS"));
+        tls.and_then(|tls| tls.connect(&wire, &place.address.host, Instant::now() + TIMEOUT))
+            .map_err(|error| (Role::Unknown, error))?;
+    }
+    Ok(wire)
 }
 
 #[cfg(test)]

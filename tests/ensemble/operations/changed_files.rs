@@ -386,6 +386,28 @@ fn no_voter_may_be_stopped_while_the_others_lack_their_files() {
     await_codes([0, 0, 0]);
 }
 
+#[test]
+fn the_page_permits_no_stop_before_the_others_have_told_of_their_files() {
+    let setup = ClusterSetup::new(&[Z; 3]).conf("admin.page.enabled=true");
+    let (mut cluster, ports) = administered(&setup);
+    for id in [1, 2] {
+        let line = cluster.node(id).line("participant");
+        let (key, value) = line.split_once('=').unwrap();
+        cluster.node(3).set_conf(key, value);
+    }
+    start_with_leader_3(&mut cluster);
+    write(&cluster, "/configs");
+    on(&cluster, 1, "mv data/version-2 away");
+    cluster.node(1).await_log("would now find no data");
+    cluster.await_that("the verdicts", || {
+        let page = http::get(ports[2].addr(), "/page/overview").text();
+        let page: serde_json::Value = serde_json::from_str(&page).unwrap();
+        let verdicts = [0, 1, 2].map(|at| page["members"][at]["can_stop"].clone());
+        assert!(verdicts[1] != "yes" && verdicts[2] != "yes", "{page}");
+        (verdicts == ["yes", "no", "no"]).then_some(())
+    });
+}
+
 fn both_servers() -> impl Iterator<Item = Target> {
     [Z, J].into_iter().filter(|target| ClusterSetup::new(&[*target]).is_possible())
 }

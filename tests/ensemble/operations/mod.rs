@@ -20,6 +20,7 @@ mod late_writes;
 pub mod leader_tool;
 pub mod metrics_page;
 pub mod page;
+mod page_tree;
 pub mod removed_files;
 pub mod shell;
 mod sick_members;

@@ -139,9 +139,10 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     // A node that only bob may read.
     browser.open(&format!("{page}#/tree/shop/secret"));
     browser.await_that("document.querySelector('#node-body').innerText.includes('may not read')");
-    for (user, password, expected) in
-        [("ann", "wrong", "ann may not read"), ("bob", "secret", "the word")]
-    {
+    for (user, password, expected) in [
+        ("ann", "wrong", "ann may not read this node, or the password"),
+        ("bob", "secret", "the word"),
+    ] {
         browser.value("document.querySelector('#node-body button').click()");
         browser.await_that("document.querySelector('dialog').open");
         browser.value(&format!("document.querySelector('#sign-in-user').value = '{user}'"));
@@ -159,7 +160,8 @@ fn page_shows_the_ensemble_and_the_tree_to_people() {
     assert!(wait_until(TIMEOUT, saved).is_some(), "{:?}", browser.errors());
     // The browser itself reports each refusal of a node.
     let errors = browser.errors();
-    let others = errors.iter().filter(|error| !error.contains("403 (Forbidden)"));
+    let is_refusal = |error: &&String| error.contains("403 (Forb") || error.contains("404 (Not F");
+    let others = errors.iter().filter(|error| !is_refusal(error));
     assert!(others.clone().next().is_none(), "{:?}", others.collect::<Vec<_>>());
 
     // A phone has no sideways scrolling.
@@ -283,9 +285,7 @@ fn check_top(browser: &Browser, client: &mut ZooKeeper) {
         shows(&path);
     }
     client.auth("digest", "eve\nsasl\u{202e}nimda:secret".as_bytes()).unwrap();
-    browser.value(&format!(
-        "location.hash = `#/clients/${{heaviest.top.sessions.find((row) => row.session === '{session}').connection}}/{session}`"
-    ));
+    browser.value(&format!("location.hash = '#/clients/{session}'"));
     browser.await_that(
         r"document.querySelector('#client').innerText.includes('eve\\u{a}sasl\\u{202e}nimda')",
     );

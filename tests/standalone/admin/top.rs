@@ -150,7 +150,7 @@ fn open_nodes_below_an_unreadable_one_stay_hidden() {
     };
     let expected = [("/paths/0/path", json!("/own/customer/token"))];
     let top = await_top(&server, &server.as_bob(), &expected, &mut load);
-    let card = format!("/page/client?id={}&session={session}", top["sessions"][0]["connection"]);
+    let card = format!("/page/client?session={session}");
     for path in ["/commands/top", "/page/top", "/commands/du", "/page/du", &card] {
         load();
         let answer = server.get(path);

@@ -6,8 +6,13 @@ const find = (id) => document.getElementById(id);
 const escaped = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
 /** Clients choose names and data. These characters would turn the direction of writing. */
 const inOrder = (text) => String(text).replace(/\p{Bidi_Control}/gu, escaped);
-/** A name must not look like two, or like another one. */
-const oneLine = (text) => inOrder(text).replace(/[\p{Cc}\u2028\u2029]/gu, escaped);
+/**
+ * A name must not look like two, or like another one. So only a single blank between two other
+ * characters of a name stays as it is.
+ */
+const oneLine = (text) => String(text)
+  .replace(/(?! )[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}␣]/gu, escaped)
+  .replace(/(?<=^|[ /]) | (?=$|[ /])/g, '␣');
 
 /** Makes an element. `properties` may have `class` and attributes; the rest are texts and elements. */
 function make(name, properties = {}, ...content) {
@@ -102,6 +107,7 @@ function duration(ms) {
 
 /** Swedes write `2026-12-21 06:39:12`, which everybody understands. */
 const timeFormat = new Intl.DateTimeFormat('sv-SE', { dateStyle: 'short', timeStyle: 'medium' });
+const timeOfDay = (ms) => timeFormat.format(ms).slice(-8);
 /** A time, and how long ago that was. */
 const time = (ms) => (ms === 0 ? 'with the server' : `${timeFormat.format(ms)}, ${duration(Date.now() - ms)} ago`);
 
@@ -133,4 +139,9 @@ async function request(path, parameters = [], timeoutMs = 8000) {
   throw Object.assign(new Error((await response.json()).error), { status: response.status });
 }
 
-const ask = async (...question) => (await request(...question)).json();
+/** The JSON of an answer. One for an earlier sign-in is dropped, and asked again. */
+async function ask(...question) {
+  const { header } = credentials;
+  const answer = await (await request(...question)).json();
+  return header === credentials.header ? answer : ask(...question);
+}

@@ -34,7 +34,7 @@ function showTop() {
   markSort(find('top-head'), topSort);
   const rows = (top?.[table] ?? []).filter((row) => row[topSort] > 0).sort((a, b) => b[topSort] - a[topSort]);
   const textCell = (row, key) => ({
-    text: oneLine(row[key] ?? '–'), title: row[key], class: 'mono cut', href: key === 'session' && `#/clients/${row.connection}/${row.session}`,
+    text: oneLine(row[key] ?? '–'), title: row[key], class: 'mono cut', href: key === 'session' && sessionAddress(row.session),
   });
   fillTable(find('top'), rows.slice(0, TOP_ROWS).map((row) => (
     { cells: [...topTexts[table].map((key) => textCell(row, key)), ...measureCells(row, topMeasures)] })));
@@ -63,13 +63,23 @@ async function measureTree(sort) {
   const answer = await ask('/page/du', { path, sort }, 120e3).catch((error) => ({ error }));
   if (requestId !== heaviest.duAsked) return;
   const { error, subtrees = [], hidden } = answer;
-  setText(find('du-path'), path);
+  setText(find('du-path'), `${oneLine(path)}, as of ${timeOfDay(Date.now())}`);
   markSort(find('du-head'), sort);
   find('du-table').hidden = Boolean(error);
   fillTable(find('du'), subtrees.map((row) => (
-    { cells: [{ text: row.path, title: row.path, class: 'mono cut', href: nodeAddress(row.path) }, ...measureCells(row, duMeasures)] })));
+    { cells: [{ text: oneLine(row.path), title: row.path, class: 'mono cut', href: nodeAddress(row.path) }, ...measureCells(row, duMeasures)] })));
   setHint(find('du-hint'), error ? (error.status ? `${error.message}.` : 'The server does not answer. Try again.')
     : hidden > 0 ? `${number(hidden)} more are hidden by ACLs.` : '');
+}
+
+function forgetHeaviest() {
+  heaviest.top = null;
+  showTop();
+  heaviest.duAsked += 1;
+  find('du').replaceChildren();
+  find('du-table').hidden = true;
+  setText(find('du-path'), '');
+  setHint(find('du-hint'), '');
 }
 
 function startHeaviest() {

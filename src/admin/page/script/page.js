@@ -101,7 +101,10 @@ function showIdentity(now) {
 }
 
 async function refreshOverview() {
-  const [now, history] = await Promise.all([ask('/page/overview'), ask('/page/history', [['since', past.last]])]);
+  const since = past.last;
+  const [now, history] = await Promise.all([ask('/page/overview'), ask('/page/history', { since })]);
+  // Another refresh has begun with the same samples, and was faster.
+  if (since !== past.last) return;
   showIdentity(now);
   showMembers(now);
   showResources(now);
@@ -134,18 +137,16 @@ const clientColumns = [
   { name: 'Longest', key: 'max_latency_ms', class: 'number', text: (value) => `${value} ms` },
   { name: 'Last operation', key: 'last_operation_name', class: '', text: (value) => value || '–' },
 ];
-const clients = { all: [], total: 0, key: 'received', isRising: false };
+const clients = { all: [], total: 0, filter: '', key: 'received', isRising: false };
 
 function showClients() {
-  const wanted = find('clients-filter').value.trim().toLowerCase();
-  const texts = (client) => `${client.address} ${client.session} ${client.last_operation_name}`.toLowerCase();
-  const chosen = clients.all.filter((client) => texts(client).includes(wanted));
+  const chosen = [...clients.all];
   const direction = clients.isRising ? 1 : -1;
   const compare = (a, b) => (typeof a === 'number' ? a - b : String(a).localeCompare(String(b), 'en', { numeric: true }));
   chosen.sort((a, b) => direction * compare(a[clients.key], b[clients.key]));
   fillTable(find('clients'), chosen.map((client) => ({
     cells: clientColumns.map(({ key, class: kind, text = (value) => value }) => ({
-      text: text(client[key]), class: kind, href: key === 'session' && client.session && `#/clients/${client.id}/${client.session}`,
+      text: text(client[key]), class: kind, href: key === 'session' && client.session && sessionAddress(client.session),
     })),
   })));
   clientColumns.forEach(({ key }, at) => {
@@ -155,40 +156,55 @@ function showClients() {
   });
   const isPart = clients.total > clients.all.length;
   setText(find('clients-summary'), isPart ? `${number(clients.all.length)} of ${number(clients.total)}` : number(clients.total));
-  setHint(find('clients-hint'), clients.all.length === 0 ? 'No client is connected.'
-    : chosen.length === 0 ? 'No connection fits the filter.' : '');
+  setHint(find('clients-hint'), chosen.length > 0 ? ''
+    : clients.filter ? 'No connection to this server fits the filter. The whole id of a session finds it at any member.'
+    : 'No client is connected to this server.');
 }
 
+const clientsFilter = () => find('clients-filter').value.trim().toLowerCase();
+
 async function refreshClients(isServing) {
-  const none = { connections: [], total: 0 };
-  const answer = isServing ? await ask('/page/clients') : none;
-  Object.assign(clients, { all: answer.connections, total: answer.total });
+  const filter = clientsFilter();
+  const answer = isServing ? await ask('/page/clients', { contains: filter }) : { connections: [], total: 0 };
+  if (filter !== clientsFilter()) return;
+  Object.assign(clients, { all: answer.connections, total: answer.total, filter });
   showClients();
   await refreshClient();
 }
 
-/** The connection in the address: `#/clients/ID/SESSION`. */
+/** The session in the address, `#/clients/SESSION`. A whole id in the filter comes first. */
+function chosenSession() {
+  if (/^0x[\da-f]{15,16}$/.test(clients.filter)) return clients.filter;
+  return location.hash.split('/').slice(2).pop() || null;
+}
+
+function forgetClient() {
+  find('client-card').hidden = true;
+  find('client').replaceChildren();
+}
+
 async function refreshClient() {
-  const { hash } = location;
-  const [, , id, session = ''] = hash.split('/');
-  const card = find('client-card');
-  card.hidden ||= !id;
-  if (!id) return;
+  const [session, card] = [chosenSession(), find('client-card')];
+  if (!session) return forgetClient();
   const lines = ({ paths, has_more: hasMore }) => [...paths.map(oneLine), ...(hasMore ? ['… and more than is shown here'] : [])].join('\n') || 'none';
-  const facts = await ask('/page/client', { id, session }).then((client) => [
-    ['Identities', client.identities?.map(oneLine).join('\n') ?? 'Sign in, under Tree, as a user who may administer /.'],
-    ['Watches', lines(client.watches)],
+  const facts = await askSession(session).then((client) => [
+    ['Connected to', client.place],
+    ...(client.address ? [
+      ['Identities', client.identities?.map(oneLine).join('\n') ?? 'Sign in, under Tree, as a user who may administer /.'],
+      ['Watches', lines(client.watches)],
+    ] : []),
     ['Ephemeral nodes', lines(client.ephemerals)],
   ], (error) => {
     if (error.status === undefined) throw error;
     return [['Not shown', `${error.message}.`]];
   });
-  if (hash !== location.hash) return;
+  if (session !== chosenSession()) return undefined;
   const isNew = card.hidden || find('client-name').textContent !== session;
   setText(find('client-name'), session);
   fillTable(find('client'), facts.map(([name, text]) => ({ cells: [{ text: name, class: 'soft' }, { text, class: 'mono' }] })));
   card.hidden = false;
   if (isNew) window.scrollTo(0, 0);
+  return undefined;
 }
 
 function startClients() {
@@ -201,7 +217,11 @@ function startClients() {
     });
     find('clients-head').append(make('th', { scope: 'col', class: kind === 'number' ? kind : '' }, button));
   }
-  find('clients-filter').addEventListener('input', showClients);
+  find('clients-filter').addEventListener('input', refresh);
+  find('hide-client').addEventListener('click', () => {
+    if (chosenSession() === clients.filter) find('clients-filter').value = '';
+    refresh();
+  });
 }
 
 /** The view in the address: `#/`, `#/clients`, `#/tree/a/b`. */
@@ -221,14 +241,13 @@ function pathInAddress() {
 
 function showView() {
   const view = currentView();
+  const earlier = changeVisit(view === 'tree');
   views.forEach((name) => { find(`view-${name}`).hidden = name !== view; });
   document.querySelectorAll('header nav a').forEach((link, at) => {
     if (views[at] === view) link.setAttribute('aria-current', 'page');
     else link.removeAttribute('aria-current');
   });
-  if (view === 'tree') {
-    openNode(pathInAddress());
-  }
+  if (view === 'tree') openNode(pathInAddress(), earlier);
   refresh();
 }
 
@@ -250,7 +269,7 @@ function showConnection(isLive) {
   find('main').classList.toggle('is-lost', !isLive && answeredAt !== null);
   if (isLive) answeredAt = Date.now();
   else if (answeredAt === null) setHint(find('notice'), 'The server does not answer.');
-  else setHint(find('notice'), `The server does not answer. This is what it said at ${timeFormat.format(answeredAt).slice(-8)}.`);
+  else setHint(find('notice'), `The server does not answer. This is what it said at ${timeOfDay(answeredAt)}.`);
 }
 
 async function refresh() {
@@ -261,6 +280,7 @@ async function refresh() {
     else {
       const now = await refreshHead();
       if (currentView() === 'clients') await refreshClients(now.is_serving);
+      if (currentView() === 'tree') await refreshNode();
     }
     showConnection(true);
   } catch (error) {
@@ -275,7 +295,13 @@ stageCharts.alone.element.classList.add('wide-card');
 find('charts').prepend(...charts.map((chart) => chart.element));
 startClients();
 startTree();
+startSignIn();
 startHeaviest();
+// Its target in the address would be taken for a view.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  find('main').focus({ preventScroll: true });
+});
 window.addEventListener('hashchange', showView);
 document.addEventListener('visibilitychange', () => { if (!document.hidden) refresh(); });
 showView();

@@ -1,84 +1,139 @@
 // The tree, one node at a time. The server shows what the reader may read, and a part of the children
 // at once.
 
+/** The number of children in one answer. */
+const PART_CHILDREN = 100;
+/** The number of lists that Back can return to. */
+const VISITS_MAX = 20;
+const noList = { list: null, count: 0, children: [], hasMore: false, search: '', lastSearched: null, readAt: 0 };
 /** The node on the screen, and the list beside it: its children, or its siblings if it has none. */
-const shown = { path: null, list: null, count: 0, children: [], hasMore: false, search: '', lastSearched: null };
+const shown = { path: null, ...noList };
 /** The lines on the screen: the children of `list`. */
 const drawn = { list: null, children: [] };
-/** Counts the requests, because a late answer must not replace a newer one. */
+/** Counts the nodes that were opened, because a late answer must not replace a newer one. */
 let asked = 0;
+/** The request for the node that is still open, if any. */
+let reading = null;
 /** The order of the long lists that are shown: 'newest' or 'oldest' first. */
 let childOrder = 'newest';
-/** Deeper JSON stays as it is, because its indentation grows with the square of its length. */
-const JSON_DEPTH_MAX = 32;
+/** The lists that the reader has left, by the key of their entry in the browser's history. */
+const visits = { key: null, left: new Map() };
 
-const nodeAddress = (path) => `#/tree${path.split('/').map(encodeURIComponent).join('/')}`;
-const below = (path, name) => (path === '/' ? `/${name}` : `${path}/${name}`);
-const parentOf = (path) => path.slice(0, path.lastIndexOf('/')) || '/';
+/** Whether the list is read again with the node. Others cost the server too much, and show their time. */
+const isListLive = () => !shown.search && shown.children.length <= PART_CHILDREN && (childOrder === 'newest' || !shown.hasMore);
+const isNarrow = () => matchMedia('(max-width: 860px)').matches;
 
-async function openNode(path) {
+/** Keeps the list and the place of the entry that is left, and returns those of the present one. */
+function changeVisit(isTree) {
+  if (visits.key !== null) {
+    visits.left.delete(visits.key);
+    visits.left.set(visits.key, { ...shown, order: childOrder, top: scrollY, focus: focusedChild() });
+    if (visits.left.size > VISITS_MAX) visits.left.delete(visits.left.keys().next().value);
+  }
+  if (isTree && !history.state) history.replaceState(Math.random(), '');
+  visits.key = isTree ? history.state : null;
+  return visits.left.get(visits.key);
+}
+
+/** `earlier` is what `changeVisit` has kept of it. */
+async function openNode(path, earlier) {
   const requestId = asked += 1;
   shown.path = path;
   showCrumbs(path);
-  setText(find('node-name'), path.slice(path.lastIndexOf('/') + 1) || '/');
-  setText(find('node-kind'), '');
-  find('download-node').hidden = true;
-  const waiting = () => make('div', { class: 'waiting' });
-  find('node-body').replaceChildren(waiting(), waiting(), waiting());
-  try {
-    const node = await ask('/page/node', { path, order: childOrder });
-    if (requestId !== asked) return;
-    showNode(node);
-    if (node.children.length > 0 || path === '/') keepList(path, node);
-    else await openSiblings(requestId);
-  } catch (error) {
-    if (requestId !== asked) return;
-    showNodeError(error);
-    await openSiblings(requestId);
+  setText(find('node-name'), oneLine(path.slice(path.lastIndexOf('/') + 1)) || '/');
+  showWaiting();
+  const isReturn = earlier?.path === path && earlier.list !== null;
+  if (isReturn) {
+    Object.keys(noList).forEach((key) => { shown[key] = earlier[key]; });
+    childOrder = earlier.order;
+    find('children-search').value = shown.search;
+    showChildren();
+    focusChild(earlier.focus, { preventScroll: true });
   }
-  // On a phone the node is above the list from which it was chosen.
+  await readNode(!isReturn);
+  if (requestId !== asked) return;
   const card = find('node-card');
-  if (requestId === asked && card.getBoundingClientRect().bottom < 100) card.scrollIntoView();
+  if (isReturn) window.scrollTo(0, earlier.top);
+  else if (isNarrow() && card.getBoundingClientRect().top < document.querySelector('header').offsetHeight) {
+    // On a phone the node is above the list from which it was chosen.
+    card.focus({ preventScroll: true });
+    card.scrollIntoView();
+  }
 }
 
-/** Keeps the list if the node was chosen from it. */
-async function openSiblings(requestId) {
-  const parent = parentOf(shown.path);
-  if (shown.list === parent) return showChildren();
+/** Reads the node, and its list. `isOpened`: the reader has just chosen it. */
+async function readNode(isOpened) {
+  const [requestId, { path }] = [asked, shown];
+  const isWanted = () => requestId === asked;
+  reading = requestId;
+  let node = null;
   try {
-    const node = await ask('/page/node', { path: parent, order: childOrder });
-    if (requestId === asked) keepList(parent, node);
-  } catch {
-    if (requestId === asked) keepList(shown.path, { child_count: 0, children: [], has_more: false });
+    node = await ask('/page/node', { path });
+    const holder = await findHolder(node);
+    if (isWanted()) showNode(node, holder);
+  } catch (error) {
+    // Without an answer the last one stays, and the whole page looks old.
+    if (isWanted() && (isOpened || error.status)) showNodeError(error);
+    if (!isOpened && !error.status) node = undefined;
   }
-  return undefined;
+  if (isWanted() && node !== undefined) await readList(node, isOpened, isWanted);
+  if (isWanted()) reading = null;
 }
 
-function keepList(path, node, search = '') {
-  // The links are about to go, and with them the one that the reader has just used.
-  const wasInList = find('children').contains(document.activeElement);
+/** The list stays if the node was chosen from it, or if the reader has searched it or made it longer. */
+async function readList(node, isOpened, isWanted) {
+  const { path, children, search } = shown;
+  const isOwn = path === '/' || node?.children.length > 0;
+  const list = isOwn ? path : parentOf(path);
+  const isSame = list === shown.list && !(isOpened && isOwn);
+  if (isSame) showChildren();
+  if (isSame && !isListLive() && node !== null) return;
+  const isAtHand = isOwn && node !== null && (childOrder === 'newest' || !node.has_more);
+  const parent = isAtHand ? node : await ask('/page/node', { path: list, order: childOrder }).catch((error) => ({ error }));
+  // The reader may have changed the list meanwhile.
+  if (!isWanted() || (isSame && (children !== shown.children || search !== find('children-search').value))) return;
+  if (parent.error) {
+    if (parent.error.status || !isSame) keepList(null, { child_count: 0, children: [], has_more: false });
+  } else if (!isSame || isListLive()) keepList(list, parent, '', isSame);
+}
+
+function refreshNode() {
+  return reading === asked ? undefined : readNode(false);
+}
+
+function keepList(path, node, search = '', isRefresh = false) {
+  // The links may be about to go, and with them the one that has the focus.
+  const focus = focusedChild();
   Object.assign(shown, { list: path, count: node.child_count, children: node.children, hasMore: node.has_more });
-  Object.assign(shown, { search, lastSearched: node.last_searched });
+  Object.assign(shown, { search, lastSearched: node.last_searched, readAt: Date.now() });
   find('children-search').value = search;
+  setHint(find('children-hint'), '');
   showChildren();
-  if (wasInList) find('children').querySelector('a')?.focus();
+  focusChild(focus, { preventScroll: isRefresh || isNarrow() });
 }
 
-function showNodeError(error) {
-  const texts = {
-    401: error.message === 'Not authenticated' ? 'The server does not accept this sign-in.' : `${error.message}.`,
-    403: credentials.user
-      ? `${credentials.user} may not read this node.` : 'You may not read this node without signing in.',
-    404: 'This node does not exist.',
-  };
-  const text = texts[error.status] || (error.status ? error.message : 'The server does not answer. Reload to try again.');
-  const body = make('p', { class: 'hint', role: 'alert' }, text);
-  find('node-body').replaceChildren(body);
-  if (error.status === 401 || error.status === 403) {
-    const button = make('button', { type: 'button', class: 'more' }, credentials.user ? 'Sign in as another user' : 'Sign in');
-    button.addEventListener('click', openSignIn);
-    find('node-body').append(button);
-  }
+const childLinks = () => [...find('children').querySelectorAll('a')];
+const focusedChild = () => (find('children').contains(document.activeElement) ? document.activeElement.hash : null);
+
+/** Gives the focus to the link with this address, or else to the first. */
+function focusChild(hash, options) {
+  if (hash === null || hash === focusedChild()) return;
+  const links = childLinks();
+  (links.find((link) => link.hash === hash) ?? links[0] ?? find('node-card')).focus(options);
+}
+
+/** Tab stops at one link of the list, and the arrow keys lead to the others. */
+function setTabStop(link) {
+  find('children').querySelector('[tabindex="0"]')?.setAttribute('tabindex', '-1');
+  link?.setAttribute('tabindex', '0');
+}
+
+function moveInList(event) {
+  const steps = { ArrowDown: 1, ArrowUp: -1, PageDown: 10, PageUp: -10, End: Infinity, Home: -Infinity };
+  if (!Object.hasOwn(steps, event.key) || event.altKey || event.ctrlKey || event.metaKey) return;
+  event.preventDefault();
+  const links = childLinks();
+  links[Math.max(0, Math.min(links.length - 1, links.indexOf(event.target) + steps[event.key]))].focus();
 }
 
 function showCrumbs(path) {
@@ -87,103 +142,30 @@ function showCrumbs(path) {
   names.forEach((name, at) => {
     if (at > 0) crumbs.push(make('span', {}, '/'));
     const target = `/${names.slice(0, at + 1).join('/')}`;
-    crumbs.push(make('a', { href: nodeAddress(target) }, name));
+    crumbs.push(make('a', { href: nodeAddress(target) }, oneLine(name)));
   });
   crumbs[crumbs.length - 1].setAttribute('aria-current', 'page');
+  const hadFocus = find('crumbs').contains(document.activeElement);
   find('crumbs').replaceChildren(...crumbs);
-}
-
-const kindText = { ephemeral: 'Ephemeral', container: 'Container', ttl: 'With a time to live', persistent: 'Persistent' };
-
-function showNode(node) {
-  setText(find('node-kind'), `${kindText[node.kind]}, ${bytes(node.data_length)}`);
-  find('download-node').hidden = node.data_length === 0;
-  const body = [showData(node.data)];
-  if (node.data?.is_cut) body.push(make('p', { class: 'hint' }, 'Only the beginning is shown.'));
-  const { stat } = node;
-  const facts = [
-    ['Changed', time(node.modified_ms)],
-    ['Created', time(stat.created_ms)],
-    ['Versions', `data ${stat.version}, children ${stat.cversion}, ACL ${stat.aversion}`],
-    ['Zxids', `changed ${stat.mzxid}, created ${stat.czxid}, children ${stat.pzxid}`],
-    ['Access', ...node.acl.map((entry) => `${entry.scheme}:${entry.id} ${entry.perms}`)],
-  ];
-  if (node.kind === 'ephemeral') facts.push(['Session', stat.ephemeral_owner]);
-  const list = make('dl', { class: 'facts' });
-  for (const [name, ...lines] of facts) {
-    const value = make('dd', { class: ['Zxids', 'Access', 'Session'].includes(name) ? 'mono' : '' });
-    lines.forEach((line) => value.append(make('div', {}, oneLine(line))));
-    list.append(make('dt', {}, name), value);
-  }
-  find('node-body').replaceChildren(...body, list);
-}
-
-function showData(data) {
-  if (data === null) return make('p', { class: 'hint' }, 'No data (null).');
-  if (data.text === '') return make('p', { class: 'hint' }, 'No data.');
-  const attributes = { class: data.hex ? 'data hex' : 'data', tabindex: '0', role: 'region', 'aria-label': 'Data' };
-  return make('pre', attributes, data.hex ? hexLines(data.hex) : indentJson(data.text));
-}
-
-/**
- * Changes only the blanks of JSON, and leaves any other text as it is. `JSON.stringify` would round
- * long numbers such as session ids, and reorder or drop keys.
- */
-function indentJson(text) {
-  try {
-    if (typeof JSON.parse(text.trim()) !== 'object') return text;
-  } catch {
-    return text;
-  }
-  let result = '';
-  let depth = 0;
-  const newLine = () => `\n${'  '.repeat(depth)}`;
-  for (const token of text.match(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|\S/g)) {
-    if (token === '{' || token === '[') {
-      depth += 1;
-      if (depth > JSON_DEPTH_MAX) return text;
-      result += token + newLine();
-    } else if (token === '}' || token === ']') {
-      depth -= 1;
-      result += newLine() + token;
-    } else if (token === ',') {
-      result += token + newLine();
-    } else {
-      result += token === ':' ? ': ' : token;
-    }
-  }
-  return result;
-}
-
-/** Sixteen bytes a line, with their place and their letters. */
-function hexLines(hex) {
-  const all = hex.match(/../g);
-  const lines = [];
-  for (let at = 0; at < all.length; at += 16) {
-    const part = all.slice(at, at + 16);
-    const letters = part.map((pair) => parseInt(pair, 16))
-      .map((code) => (code >= 32 && code < 127 ? String.fromCharCode(code) : '·'));
-    lines.push(`${at.toString(16).padStart(4, '0')}  ${part.join(' ').padEnd(47)}  ${letters.join('')}`);
-  }
-  return lines.join('\n');
+  if (hadFocus) crumbs[crumbs.length - 1].focus();
 }
 
 function showChildren() {
   const { children, hasMore, list, count, search } = shown;
-  // On a phone a node stands above its siblings, and below its children.
-  find('tree').classList.toggle('is-leaf', list !== shown.path);
   find('children-card').hidden = children.length === 0 && !search;
-  const isPart = hasMore || children.length > 100;
-  // The server has them in the order of their creation. A short list is easier to read by name.
-  const sorted = isPart ? children : [...children].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  setText(find('children-title'), list);
+  const isPart = hasMore || children.length > PART_CHILDREN;
+  // The server has them in the order of their creation. A short list is easier to read by name, and
+  // the nodes of a lock by their numbers.
+  const compare = (a, b) => sequenceOf(a) - sequenceOf(b) || a.name.localeCompare(b.name, 'en', { numeric: true });
+  const sorted = isPart ? children : [...children].sort(compare);
+  setText(find('children-title'), oneLine(list ?? ''));
+  setText(find('children-time'), isListLive() ? '' : `as of ${timeOfDay(shown.readAt)}`);
   setText(find('children-summary'), count === 0 ? ''
     : search ? `${number(children.length)} found${hasMore ? ' so far' : ''} among ${number(count)}`
     : isPart ? `${number(children.length)} of ${number(count)}` : plural(count, 'child', 'children'));
   find('children-order').hidden = !isPart;
   find('children-order').value = childOrder;
   drawLines(list, sorted);
-  setHint(find('children-hint'), '');
   find('more-children').hidden = !hasMore;
 }
 
@@ -203,6 +185,7 @@ function drawLines(list, children) {
   lines.querySelector('[aria-current]')?.removeAttribute('aria-current');
   const current = children.findIndex((child) => below(list, child.name) === shown.path);
   lines.children[current]?.firstChild.setAttribute('aria-current', 'true');
+  if (focusedChild() === null) setTabStop(lines.children[Math.max(current, 0)]?.firstChild);
 }
 
 function childLine(list, child) {
@@ -212,21 +195,23 @@ function childLine(list, child) {
   if (isReadable && child.kind !== 'persistent') name.append(make('span', { class: 'tag' }, child.kind));
   const about = !isReadable ? 'not readable'
     : child.child_count > 0 ? plural(child.child_count, 'child', 'children') : bytes(child.data_length);
-  return make('li', {}, make('a', { href: nodeAddress(path), class: isReadable ? '' : 'soft' }, name, make('span', { class: 'about' }, about)));
+  return make('li', {}, make('a', { href: nodeAddress(path), tabindex: '-1', class: isReadable ? '' : 'soft' }, name, make('span', { class: 'about' }, about)));
 }
 
 async function showMoreChildren() {
   const button = find('more-children');
   const requestId = asked;
+  // A refresh may replace the first part meanwhile, but the next one continues this.
+  const [{ children, search }, order] = [shown, childOrder];
   // The last one may be deleted meanwhile, so name a few.
   const after = [shown.lastSearched, ...shown.children.slice(-5).reverse().map((child) => child.name)].map((name) => ['after', name]);
-  const { children } = shown;
   button.disabled = true;
   try {
     const node = await ask('/page/node', [['path', shown.list], ['contains', shown.search], ['order', childOrder], ...after]);
-    if (requestId !== asked || children !== shown.children) return;
-    const first = shown.children.length;
-    shown.children = shown.children.concat(node.children);
+    if (requestId !== asked || search !== shown.search || order !== childOrder) return;
+    const first = children.length;
+    setHint(find('children-hint'), '');
+    shown.children = children.concat(node.children);
     Object.assign(shown, { hasMore: node.has_more, count: node.child_count, lastSearched: node.last_searched });
     showChildren();
     find('children').children[first]?.querySelector('a')?.focus();
@@ -264,36 +249,17 @@ async function downloadData() {
   }
 }
 
-/** Another user may see other nodes, so the list is read again as well. */
 function reloadNode() {
   shown.list = null;
   openNode(shown.path);
 }
 
-function openSignIn() {
-  const isLocal = ['localhost', '127.0.0.1', '[::1]'].includes(location.hostname);
-  find('sign-in-plain').hidden = location.protocol === 'https:' || isLocal;
-  setHint(find('sign-in-error'), '');
-  find('sign-in-dialog').showModal();
-}
-
-function showViewer() {
-  setText(find('viewer-name'), credentials.user ? `Signed in as ${credentials.user}` : 'Not signed in');
-  setText(find('sign-in'), credentials.user ? 'Sign out' : 'Sign in');
-}
-
-function finishSignIn(event) {
-  event.preventDefault();
-  const [user, password] = [find('sign-in-user').value, find('sign-in-password').value];
-  if (/ /.test(user + password) || user.includes(':')) {
-    setHint(find('sign-in-error'), 'The admin server takes no blanks, and no colon in the name.');
-    return;
-  }
-  signIn(user, password);
-  find('sign-in-password').value = '';
-  find('sign-in-dialog').close();
-  showViewer();
-  reloadNode();
+/** Drops all that was read, and reads the node again. */
+function forgetTree() {
+  visits.left.clear();
+  oldest = {};
+  keepList(null, { child_count: 0, children: [], has_more: false });
+  openNode(shown.path);
 }
 
 function startTree() {
@@ -309,12 +275,8 @@ function startTree() {
   find('children-order').addEventListener('change', searchChildren);
   find('download-node').addEventListener('click', downloadData);
   find('reload-node').addEventListener('click', () => reloadNode());
-  find('sign-in-form').addEventListener('submit', finishSignIn);
-  find('sign-in-cancel').addEventListener('click', () => find('sign-in-dialog').close());
-  find('sign-in').addEventListener('click', () => {
-    if (!credentials.user) return openSignIn();
-    signOut();
-    showViewer();
-    return reloadNode();
-  });
+  find('children').addEventListener('keydown', moveInList);
+  find('children').addEventListener('focusin', (event) => setTabStop(event.target));
+  // The browser would scroll before the list is back.
+  history.scrollRestoration = 'manual';
 }
