@@ -24,6 +24,7 @@ mod java_flags;
 pub mod leader;
 mod log_chopper;
 mod members;
+mod memory_limit;
 mod new_file;
 mod output;
 mod purge_txn_log;

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
-use super::ToolError;
+use super::{ToolError, memory_limit};
 use crate::common::hash_order;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::progress::Progress;
@@ -52,7 +52,8 @@ impl SnapshotFile {
         let mut stream = SnapReader::new(stored, StreamMode::of_file(&name));
         let sessions = read_sessions(&mut stream).map_err(|error| at_path(&error))?;
         let options = TreeOptions { digest_enabled: false, ..TreeOptions::default() };
-        let tree = DataTree::load(options, &mut stream).map_err(|error| at_path(&error))?;
+        let tree = DataTree::load_within(options, &mut stream, memory_limit::for_tree())
+            .map_err(|error| at_path(&error))?;
         let seal = stream.check_seal_integrity();
         if let Err(error) = &seal {
             eprintln!("{}: {error}: a server would not load this snapshot", path.display());
@@ -77,8 +78,10 @@ fn read_sessions(stream: &mut impl Read) -> io::Result<Vec<(SessionId, i32)>> {
     }
     let mut count = [0; 4];
     stream.read_exact(&mut count)?;
+    let count = i32::from_be_bytes(count);
+    memory_limit::check_sessions(count)?;
     let mut sessions = Vec::new();
-    for _ in 0..i32::from_be_bytes(count) {
+    for _ in 0..count {
         let (mut id, mut timeout) = ([0; 8], [0; 4]);
         stream.read_exact(&mut id)?;
         stream.read_exact(&mut timeout)?;

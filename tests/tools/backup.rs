@@ -1,8 +1,11 @@
 //! `zabkeeper backup` beside a busy server, both killed again and again, and what
 //! `zabkeeper restore` makes of it. Java's server starts from it, too.
 
+mod copies;
+mod doubts;
 mod full_disk;
 mod missing_logs;
+mod site;
 mod undo;
 
 use std::collections::BTreeMap;

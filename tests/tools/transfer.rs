@@ -307,3 +307,86 @@ fn a_dry_run_finds_a_scheme_that_the_server_lacks() {
         assert!(tried.code == Some(1) && tried.err.contains("lacks its scheme"), "{tried:?}");
     }
 }
+
+#[test]
+fn no_sequence_number_is_given_out_again() {
+    for target in both_targets() {
+        let mut site = Site::start(*target, &[]);
+        let open = Acl::open_unsafe();
+        let next = |site: &mut Site, parent: &str, mode| {
+            site.zk.create(&format!("{parent}/id-"), None, &open, mode).unwrap()
+        };
+        let mode = CreateMode::PersistentSequential;
+        site.run("cli create /app && zabkeeper cli create /app/locks").done();
+        site.run("cli create /app/ids '' auth::cdrwa").done();
+        site.zk.auth("digest", b"app:pw").unwrap();
+        for _ in 0..50 {
+            let path = next(&mut site, "/app/ids", mode);
+            site.zk.delete(&path, -1).unwrap();
+        }
+        next(&mut site, "/app/locks", CreateMode::EphemeralSequential);
+        let exported = site.run("export /app | tee file").done();
+        site.run("import file --to /copy && zabkeeper diff file $ZABKEEPER_SERVERS/copy").done();
+        assert_eq!(site.run("export /copy").done(), exported.replace("\"/app", "\"/copy"));
+        assert_eq!(next(&mut site, "/copy/ids", mode), "/copy/ids/id-0000000050");
+        assert_eq!(next(&mut site, "/copy/locks", mode), "/copy/locks/id-0000000001");
+
+        // The backup also knows the numbers after the restored state.
+        let restored = site.zk.last_zxid();
+        assert_eq!(next(&mut site, "/app/ids", mode), "/app/ids/id-0000000050");
+        site.run("cli deleteall /app && zabkeeper backup --data-dir data --to store").done();
+        site.run(&format!("restore --from store --to-zxid {restored} --subtree /app --to-server $ZABKEEPER_SERVERS")).done();
+        assert_eq!(next(&mut site, "/app/ids", mode), "/app/ids/id-0000000051");
+    }
+}
+
+#[test]
+fn a_node_above_an_import_is_no_more_open_than_its_ancestor() {
+    for target in both_targets() {
+        let mut site = Site::start(*target, &[]);
+        site.save("one", export_of([], OPEN));
+        site.run(
+            "cli create /secrets '' auth::cdrwa && zabkeeper cli create /inbox '' world:anyone:c",
+        )
+        .done();
+        site.run("import one --to /secrets/team/a/token && zabkeeper import one --to /open/token")
+            .done();
+        site.zk.auth("digest", b"app:pw").unwrap();
+        let mut acl = |path| site.zk.acl(path).unwrap().0;
+        assert_eq!(
+            [acl("/secrets/team"), acl("/secrets/team/a")],
+            [acl("/secrets"), acl("/secrets")]
+        );
+        assert_eq!(acl("/open"), Acl::open_unsafe());
+        site.run("import one --to /inbox/team/token").assert_refused("the ACL of /inbox");
+        site.run("import one --to /inbox/token").done();
+    }
+}
+
+#[test]
+fn an_acl_that_is_too_long_is_found_before_the_first_write() {
+    for target in both_targets() {
+        let mut site = Site::start(*target, &[]);
+        let entries = (0..1000).map(|n| format!("ip:10.0.{}.{}:r\",\"", n / 250, n % 250));
+        site.save(
+            "long",
+            export_of([("/app/a".to_owned(), 0)], &(String::from_iter(entries) + OPEN)),
+        );
+        if *target == Target::Java {
+            site.run("import long").done();
+            continue;
+        }
+        for line in ["import long --dry-run >/dev/null", "import long"] {
+            site.run(line).assert_refused("1001 entries. The server takes at most 1000");
+        }
+        assert!(!site.has("/app"));
+    }
+}
+
+#[test]
+fn a_file_with_protected_nodes_is_private() {
+    let site = Site::start(Target::Zabkeeper, &[]);
+    site.run("import sample").done();
+    let line = "version >&2 && umask 022 && zabkeeper export /app >all && zabkeeper export /app/a-b >open && stat -c %a all open";
+    assert_eq!(site.run(line).done(), "600\n644\n");
+}

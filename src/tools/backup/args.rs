@@ -7,9 +7,14 @@ use clap::{Args, Parser, Subcommand};
 use jiff::{Timestamp, civil};
 
 use super::manifest::parse_zxid;
-use crate::common::config;
+use crate::ToolError;
+use crate::common::config::client_options::TlsArgs;
+use crate::common::config::{self, Configuration};
+use crate::common::net::host_and_port::client_address;
+use crate::common::net::net_utils::HostPort;
 use crate::common::time_zone;
 use crate::connection::{ConnectionArgs, Servers};
+use crate::java_flags::system_properties;
 use crate::proto::Zxid;
 use crate::transfer::counters::CounterArgs;
 
@@ -30,7 +35,8 @@ const VERIFY_HELP: &str = "\
 Example:
   zabkeeper backup verify --tree /mnt/backup
 
-Exit codes: 0 sound; 1 damaged, or there is no backup; 2 wrong arguments.";
+Exit codes: 0 sound; 1 damaged, known to lack the server's last state, or there is no backup;
+2 wrong arguments.";
 
 const LOG_HELP: &str = "\
 Example:
@@ -46,6 +52,10 @@ Examples:
 
 Exit codes: 0 restored, or the dry run found no obstacle; 1 not restored, or only in part;
 2 wrong arguments.";
+
+/// The options of a restore that mean nothing for directories.
+const FOR_SERVERS: [&str; 9] =
+    ["servers", "secure", "ca", "cert", "key", "auth_file", "sasl", "timeout", "counters"];
 
 /// Copy the snapshots and the log of a server, which may be running, as it writes them.
 ///
@@ -92,7 +102,7 @@ pub(super) enum BackupCommand {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct Folder {
-    /// The folder of the backup.
+    /// The folder of the backup. `verify` also takes a snapshot file.
     dir: Option<PathBuf>,
     /// The same as an option.
     #[arg(long, value_name = "DIR")]
@@ -135,7 +145,7 @@ pub(super) struct LogArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ShipArgs {
-    /// The server's zoo.cfg, which names its directories.
+    /// The server's zoo.cfg, which names its directories and its port.
     #[arg(long, value_name = "FILE")]
     pub(super) conf: Option<String>,
     /// The server's dataDir, in place of --conf.
@@ -164,6 +174,19 @@ pub(super) struct ShipArgs {
     /// of Prometheus's node exporter.
     #[arg(long, value_name = "FILE")]
     pub(super) metrics_file: Option<PathBuf>,
+    /// Copy only snapshots on purpose: succeed although the server's files have no log after the
+    /// newest one. The backup then lacks all later writes.
+    #[arg(long)]
+    pub(super) allow_missing_log: bool,
+    /// Where this very server answers clients. By default at the port of its configuration, with its
+    /// own keys if that has only TLS.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = client_address)]
+    pub(super) server: Option<HostPort>,
+    /// How long a single run waits for a member to have a leader, and to log what it has served.
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = timeout)]
+    pub(super) timeout: Duration,
+    #[command(flatten)]
+    pub(super) tls: TlsArgs,
 }
 
 /// Make a data directory with an earlier state, from which any ZooKeeper server starts.
@@ -173,12 +196,16 @@ pub(super) struct ShipArgs {
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper restore", after_help = RESTORE_HELP)]
 pub(crate) struct RestoreArgs {
-    /// The folder of the backup.
-    #[arg(long, value_name = "DIR")]
+    /// The folder of the backup, or a snapshot file such as that of the admin command `snapshot`.
+    #[arg(long, value_name = "PATH")]
     pub(super) from: PathBuf,
+    /// The server's zoo.cfg, in place of --to-data-dir and --to-log-dir.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["to_data_dir", "to_log_dir", "to_server"])]
+    #[arg(conflicts_with_all = FOR_SERVERS)]
+    pub(super) conf: Option<String>,
     /// The server's dataDir. Its folder version-2 must be empty or missing.
-    #[arg(long, value_name = "DIR", required_unless_present_any = ["to_server", "servers"])]
-    #[arg(conflicts_with_all = ["servers", "secure", "ca", "cert", "key", "auth_file", "sasl", "timeout", "counters"])]
+    #[arg(long, value_name = "DIR", required_unless_present_any = ["conf", "to_server", "servers"])]
+    #[arg(conflicts_with_all = FOR_SERVERS)]
     pub(super) to_data_dir: Option<PathBuf>,
     /// The server's dataLogDir, if it is another directory.
     #[arg(long, value_name = "DIR", requires = "to_data_dir")]
@@ -192,9 +219,12 @@ pub(crate) struct RestoreArgs {
     /// Restore the state at this time: 2026-12-21T09:30:00Z, or local without the Z.
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "to_zxid")]
     pub(super) to_time: Option<i64>,
-    /// Only in this history; see `zabkeeper backup list`.
+    /// Only in this history, even if it may lack later writes; see `zabkeeper backup list`.
     #[arg(long, value_name = "N")]
     pub(super) history: Option<u32>,
+    /// Restore a subtree although the tree does not match the digests in the log.
+    #[arg(long, requires = "subtree")]
+    pub(super) allow_wrong_digests: bool,
     /// Restore only this node and all below it, without ephemeral nodes.
     #[arg(long, value_name = "PATH")]
     pub(super) subtree: Option<String>,
@@ -218,6 +248,18 @@ pub(crate) struct RestoreArgs {
     pub(super) json: bool,
     #[command(flatten)]
     pub(super) connection: ConnectionArgs,
+}
+
+/// Reads the file of `--conf`.
+pub(super) fn read_configuration(file: &str) -> Result<Configuration, ToolError> {
+    Configuration::from_args(&[file.to_owned()], &system_properties()?)
+        .map_err(|error| ToolError::new(error.exit_code(), error))
+}
+
+fn timeout(text: &str) -> Result<Duration, String> {
+    let is_usable = |time: &Duration| !time.is_zero() && time.as_secs() <= 86_400;
+    let time = text.parse().map(Duration::from_secs).or_else(|_| parse_duration(text))?;
+    Some(time).filter(is_usable).ok_or_else(|| "expected a time from 1ms to 1d".to_owned())
 }
 
 fn zxid(text: &str) -> Result<Zxid, String> {

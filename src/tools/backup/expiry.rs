@@ -4,7 +4,7 @@
 use super::error::BackupError;
 use super::manifest::Manifest;
 use super::retention::{expired, is_expired};
-use super::store::Store;
+use super::store::{ManifestEnd, Store};
 
 /// The histories that may expire, newest first. Damaged ones stay as they are.
 pub(super) fn sound_histories(store: &Store) -> Result<Vec<(u32, Manifest)>, BackupError> {
@@ -12,7 +12,7 @@ pub(super) fn sound_histories(store: &Store) -> Result<Vec<(u32, Manifest)>, Bac
     for number in store.numbers()?.into_iter().rev() {
         match store.load_newest(number) {
             Err(error) if error.is_damage() => {}
-            other => histories.push((number, other?)),
+            other => histories.push((number, other?.manifest)),
         }
     }
     Ok(histories)
@@ -24,7 +24,7 @@ pub(super) fn expire(
     store: &Store,
     newest_first: &[(u32, Manifest)],
     limit_ms: i64,
-) -> Result<Vec<(u32, Manifest)>, BackupError> {
+) -> Result<Vec<(u32, Manifest, ManifestEnd)>, BackupError> {
     let mut shortened = Vec::new();
     let mut later = None;
     for (number, manifest) in newest_first {
@@ -35,19 +35,21 @@ pub(super) fn expire(
             shortened.extend(expired(manifest, limit_ms).map(|shorter| (*number, shorter)));
         }
     }
+    let mut saved = Vec::new();
     for (number, shorter) in &shortened {
-        match store.save(*number, shorter) {
+        let end = match store.save(*number, shorter) {
             Err(error) if error.is_disk_full() => {
                 // The files have to go before the manifest that lists them. After a crash in between,
                 // the next run ends the work. Histories share files, so one alone may free nothing.
                 for (number, shorter) in &shortened {
                     store.remove_unlisted_data(*number, shorter)?;
                 }
-                store.save(*number, shorter)?;
+                store.save(*number, shorter)?
             }
             other => other?,
-        }
+        };
         store.remove_unlisted_data(*number, shorter)?;
+        saved.push((*number, shorter.clone(), end));
     }
-    Ok(shortened)
+    Ok(saved)
 }

@@ -1,18 +1,20 @@
 //! `zabkeeper backup list` and `verify`.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use super::error::BackupError;
 use super::manifest::Manifest;
 use super::restore_point::{Range, RestorePoint, RestoreSelector};
 use super::restored_tree;
-use super::store::{Store, Survey};
+use super::snapshot_backup::SnapshotBackup;
+use super::store::{READINGS, Store, Survey};
+use crate::common::millis::WallMs;
 use crate::common::progress::Progress;
+use crate::common::time;
 use crate::output::Output;
 use crate::proto::Zxid;
-
-/// The readings after which an old manifest is no accident.
-const EDITION_READINGS: u32 = 5;
 
 /// Prints the states that can be restored. Returns false if a history is damaged.
 pub(super) fn list(store: &Store, is_json: bool, out: &mut Output) -> Result<bool, BackupError> {
@@ -50,6 +52,8 @@ fn history_json(history @ (number, manifest): &(u32, Manifest)) -> Value {
     json!({
         "history": number, "first": first, "last": last, "snapshots": manifest.snapshots.len(),
         "logs": manifest.segments.len(), "bytes": manifest.bytes(),
+        "up_to_date": manifest.seen_ms.map(|ms| time::rfc3339(WallMs(ms))),
+        "doubt": manifest.why_incomplete(),
     })
 }
 
@@ -72,7 +76,20 @@ pub(super) fn verify(
         let (number, manifest) = history;
         match verify_files(store, *number, manifest) {
             Ok(()) => {
-                out.println(format_args!("{}: sound", Range(history)));
+                // Only the newest history has to reach the server's last state.
+                let is_newest = histories.last().is_some_and(|(newest, _)| newest == number);
+                let range = Range(history);
+                match manifest.why_incomplete().filter(|_| is_newest) {
+                    Some(why) => {
+                        is_sound = false;
+                        out.println(format_args!("{range}: later writes may be missing. {why}"));
+                    }
+                    None => out.println(format_args!("{range}: sound")),
+                }
+                if let Some(seen_ms) = manifest.seen_ms.filter(|_| is_newest) {
+                    let time = time::rfc3339(WallMs(seen_ms));
+                    out.println(format_args!("It was last up to date at {time}"));
+                }
                 // This is no damage: a copy that was made while the backup ran looks like that.
                 if let Err(error) = verify_edition(store, *number) {
                     out.println(format_args!("history {number} may have later states: {error}"));
@@ -115,11 +132,30 @@ pub(super) fn verify(
     Ok(is_sound)
 }
 
+/// Fails unless the file is a whole snapshot.
+pub(super) fn verify_snapshot(
+    path: &Path,
+    builds_tree: bool,
+    out: &mut Output,
+) -> Result<(), BackupError> {
+    let file = SnapshotBackup::check(path)?;
+    let loaded = builds_tree.then(|| file.load()).transpose()?;
+    let of = file.zxid.map(|zxid| format!(" of {zxid}")).unwrap_or_default();
+    out.println(format_args!("{}: a snapshot{of}: sound", path.display()));
+    if let Some((tree, sessions)) = loaded {
+        let (nodes, sessions, digest) = (tree.node_count(), sessions.len(), tree.tree_digest());
+        out.println(format_args!(
+            "Its tree has {nodes} nodes, {sessions} sessions and the digest {digest:x}"
+        ));
+    }
+    Ok(())
+}
+
 /// Fails if the folder of a history has more than its manifest lists: an older copy hides the newest
 /// states.
 pub(super) fn verify_edition(store: &Store, number: u32) -> Result<(), BackupError> {
     // A running backup may replace the manifest while this reads it and its folder.
-    for _ in 1..EDITION_READINGS {
+    for _ in 1..READINGS {
         if store.load_newest(number).is_ok() {
             return Ok(());
         }

@@ -1,23 +1,29 @@
 //! The manifest of a history: a text that lists its files. Files that it does not list do not
 //! count. So the files may be written at leisure, and the manifest last.
 //!
+//! A poll appends a *block*, so that its cost does not grow with the list. A block has the lines from
+//! `epoch` on, of the files only the new and the changed ones. Its digest also covers the one before.
+//!
 //! ```text
-//! zabkeeper-backup 1
+//! zabkeeper-backup 2
 //! epoch 3                                                  the highest that the server has accepted
-//! seen 1797844960000                                       when the server's log had no more than this
+//! seen 1797844960000                                       when the server had no more than this
+//! lacks 0x300000040 TEXT                                   why the server has had more, and up to which
+//!                                                          transaction; - if that is unknown
 //! source log.300000001 4711 0x300000029 1f2e3d4c           the last record in the server's log: file,
 //!                                                          offset, zxid, checksum
 //! snapshot snapshot.300000001 1234 SHA256 0x300000005 1797844800000
 //!                                                          name, length, digest, zxid and time from
 //!                                                          which on it can be used; - if not yet
 //! log log.300000002 56789 SHA256 0x300000029 1797844900000 name, length, digest, last zxid and time
-//! sha256 SHA256                                            of all lines above
+//! sha256 SHA256                                            of the lines above
 //! ```
 
 use std::fmt::{Display, Write as _};
 
 use sha2::{Digest, Sha256};
 
+use crate::common::log::client_lines::Shown;
 use crate::common::text::to_hex;
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, make_log_name, zxid_from_name,
@@ -25,7 +31,12 @@ use crate::persistence::file_names::{
 use crate::proto::{Epoch, Zxid};
 
 /// The first line. The number counts the incompatible changes of the format.
-const FIRST_LINE: &str = "zabkeeper-backup 1";
+const FIRST_LINE: &str = "zabkeeper-backup 2\n";
+/// That of the format with one block, and without `lacks`.
+const OLD_FIRST_LINE: &str = "zabkeeper-backup 1\n";
+/// More than any entry has.
+const FIELDS_MAX: usize = 7;
+const DIGEST_PREFIX: &str = "sha256 ";
 
 /// The SHA-256 of a file.
 pub(super) type Sha = [u8; 32];
@@ -79,13 +90,45 @@ impl Segment {
     }
 }
 
+/// Why a history may end before the server's last state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Doubt {
+    /// A transaction that was served, and that the history lacks.
+    pub(super) served: Option<Zxid>,
+    /// The cause and its fix.
+    pub(super) why: String,
+}
+
+/// A manifest as its file has it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ManifestText {
+    pub(super) manifest: Manifest,
+    /// That of the last whole block.
+    pub(super) digest: String,
+    pub(super) first_block_bytes: usize,
+    /// Up to the end of the last whole block.
+    pub(super) bytes: usize,
+    /// Whether anything follows that block: the remains of a crash, or damage.
+    pub(super) has_rest: bool,
+    pub(super) takes_blocks: bool,
+}
+
+/// How many of a manifest's first entries are final, so that no later block needs them.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct FinalEntries {
+    snapshots: usize,
+    segments: usize,
+}
+
 /// A history without a gap: snapshots, and the log after the first of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Manifest {
     /// The highest epoch that the server has accepted.
     pub(super) epoch: Epoch,
-    /// When the backup last had everything that the server had logged, in milliseconds since 1970.
+    /// When the backup last had everything that the server had served, in milliseconds since 1970.
     pub(super) seen_ms: Option<i64>,
+    /// Set while it is known not to have that.
+    pub(super) doubt: Option<Doubt>,
     /// `None` if the server's log had no record yet.
     pub(super) mark: Option<SourceLogPosition>,
     /// Oldest first, at least one.
@@ -141,33 +184,50 @@ impl Manifest {
         snapshots.chain(self.segments.iter().map(Segment::name))
     }
 
-    /// The digest in the last line.
-    pub(super) fn digest(&self) -> String {
-        digest_of(&self.lines())
+    /// Why the server may have had a later state than the last one.
+    pub(super) fn why_incomplete(&self) -> Option<&str> {
+        let never = self.seen_ms.is_none().then_some("It was never up to date");
+        self.doubt.as_ref().map(|doubt| &*doubt.why).or(never)
     }
 
-    /// The text of the file.
-    pub(super) fn to_text(&self) -> String {
-        let lines = self.lines();
-        let digest = digest_of(&lines);
-        format!("{lines}sha256 {digest}\n")
+    /// The last log may still grow, and a snapshot may still become usable.
+    pub(super) fn final_entries(&self) -> FinalEntries {
+        FinalEntries {
+            snapshots: self.snapshots.iter().take_while(|file| file.usable_ms.is_some()).count(),
+            segments: self.segments.len().saturating_sub(1),
+        }
     }
 
-    /// All lines but the last one.
-    fn lines(&self) -> String {
-        let mut text = format!("{FIRST_LINE}\nepoch {}\n", self.epoch);
+    /// The text of a new file, and its digest.
+    pub(super) fn to_text(&self) -> (String, String) {
+        sealed("", FIRST_LINE.to_owned() + &self.lines(FinalEntries::default()))
+    }
+
+    /// The same of the block after one with this digest.
+    pub(super) fn to_block(&self, previous: &str, known: FinalEntries) -> (String, String) {
+        sealed(previous, self.lines(known))
+    }
+
+    fn lines(&self, known: FinalEntries) -> String {
+        let mut text = format!("epoch {}\n", self.epoch);
         // Writing to a string cannot fail.
         if let Some(seen_ms) = self.seen_ms {
             let _ = writeln!(text, "seen {seen_ms}");
         }
+        if let Some(Doubt { served, why }) = &self.doubt {
+            let why = why.replace(char::is_control, " ");
+            let _ = writeln!(text, "lacks {} {why}", or_dash(*served));
+        }
         if let Some(SourceLogPosition { file, offset, zxid, checksum }) = &self.mark {
             let _ = writeln!(text, "source {file} {offset} {zxid} {checksum:08x}");
         }
-        for Snapshot { name, bytes, sha, until, usable_ms, .. } in &self.snapshots {
+        for Snapshot { name, bytes, sha, until, usable_ms, .. } in
+            self.snapshots.iter().skip(known.snapshots)
+        {
             let (until, usable) = (or_dash(*until), or_dash(*usable_ms));
             let _ = writeln!(text, "snapshot {name} {bytes} {} {until} {usable}", to_hex(sha));
         }
-        for segment in &self.segments {
+        for segment in self.segments.iter().skip(known.segments) {
             let Segment { last, bytes, sha, time_ms, .. } = segment;
             let _ =
                 writeln!(text, "log {} {bytes} {} {last} {time_ms}", segment.name(), to_hex(sha));
@@ -175,27 +235,45 @@ impl Manifest {
         text
     }
 
-    /// Reads the text. The error describes the fault.
-    pub(super) fn parse(text: &str) -> Result<Manifest, String> {
-        if !text.starts_with(FIRST_LINE) {
-            return Err(format!("does not begin with \"{FIRST_LINE}\""));
+    /// Reads the text up to its last whole block. The error describes the fault.
+    pub(super) fn parse(text: &str) -> Result<ManifestText, String> {
+        if !text.starts_with(FIRST_LINE) && !text.starts_with(OLD_FIRST_LINE) {
+            return Err(format!("does not begin with \"{}\"", FIRST_LINE.trim_end()));
         }
-        let end = text.rfind("sha256 ").ok_or("the last line is missing")?;
-        let (lines, digest) = text.split_at(end);
-        if digest.trim_end() != format!("sha256 {}", digest_of(lines)) {
-            return Err("the digest in its last line is wrong".to_owned());
+        let (mut manifest, mut digest, mut rest) = (Manifest::default(), String::new(), text);
+        let mut first_block_bytes = None;
+        while let Some(end) = rest.find(&format!("\n{DIGEST_PREFIX}")) {
+            let (lines, after) = rest.split_at(end + 1);
+            let (last, after) = after.split_once('\n').unwrap_or((after, ""));
+            let expected = digest_of(&digest, lines);
+            if last.trim_end().strip_prefix(DIGEST_PREFIX) != Some(&expected) {
+                break;
+            }
+            for line in lines.lines().skip(usize::from(first_block_bytes.is_none())) {
+                let fields: Vec<&str> = line.splitn(FIELDS_MAX, ' ').collect();
+                let unreadable = || format!("cannot read the line {:?}", Shown(line).to_string());
+                manifest.take(&fields).ok_or_else(unreadable)?;
+            }
+            (digest, rest) = (expected, after);
+            first_block_bytes.get_or_insert(text.len() - rest.len());
         }
-        let mut manifest = Manifest::default();
-        for line in lines.lines().skip(1) {
-            let fields: Vec<&str> = line.split(' ').collect();
-            manifest.take(&fields).ok_or_else(|| format!("cannot read the line {line:?}"))?;
-        }
-        Ok(manifest)
+        let first_block_bytes = first_block_bytes.ok_or("its digest is wrong or missing")?;
+        let (bytes, has_rest) = (text.len() - rest.len(), !rest.is_empty());
+        let takes_blocks = text.starts_with(FIRST_LINE) && text.ends_with('\n') && !has_rest;
+        Ok(ManifestText { manifest, digest, first_block_bytes, bytes, has_rest, takes_blocks })
     }
 
     fn take(&mut self, fields: &[&str]) -> Option<()> {
         match fields {
-            ["epoch", epoch] => self.epoch = Epoch(epoch.parse().ok()?),
+            // Each block begins with it.
+            ["epoch", epoch] => {
+                self.epoch = Epoch(epoch.parse().ok()?);
+                (self.seen_ms, self.doubt, self.mark) = (None, None, None);
+            }
+            ["lacks", served, why @ ..] => {
+                let served = unless_dash(served, parse_zxid)?;
+                self.doubt = Some(Doubt { served, why: why.join(" ") });
+            }
             ["seen", seen_ms] => self.seen_ms = Some(seen_ms.parse().ok()?),
             ["source", file, offset, zxid, checksum] => {
                 self.mark = Some(SourceLogPosition {
@@ -205,21 +283,29 @@ impl Manifest {
                     checksum: u32::from_str_radix(checksum, 16).ok()?,
                 });
             }
-            ["snapshot", name, bytes, sha, until, usable] => self.snapshots.push(Snapshot {
-                name: file_name(name)?.to_owned(),
-                zxid: zxid_from_name(name, SNAPSHOT_FILE_PREFIX)?,
-                bytes: bytes.parse().ok()?,
-                sha: unhex(sha)?,
-                until: unless_dash(until, parse_zxid)?,
-                usable_ms: unless_dash(usable, |usable| usable.parse().ok())?,
-            }),
-            ["log", name, bytes, sha, last, time_ms] => self.segments.push(Segment {
-                first: zxid_from_name(file_name(name)?, LOG_FILE_PREFIX)?,
-                last: parse_zxid(last)?,
-                bytes: bytes.parse().ok()?,
-                sha: unhex(sha)?,
-                time_ms: time_ms.parse().ok()?,
-            }),
+            ["snapshot", name, bytes, sha, until, usable] => {
+                let zxid = zxid_from_name(name, SNAPSHOT_FILE_PREFIX)?;
+                while self.snapshots.pop_if(|listed| listed.zxid >= zxid).is_some() {}
+                self.snapshots.push(Snapshot {
+                    name: file_name(name)?.to_owned(),
+                    zxid,
+                    bytes: bytes.parse().ok()?,
+                    sha: unhex(sha)?,
+                    until: unless_dash(until, parse_zxid)?,
+                    usable_ms: unless_dash(usable, |usable| usable.parse().ok())?,
+                });
+            }
+            ["log", name, bytes, sha, last, time_ms] => {
+                let first = zxid_from_name(file_name(name)?, LOG_FILE_PREFIX)?;
+                self.segments.pop_if(|listed| listed.first == first);
+                self.segments.push(Segment {
+                    first,
+                    last: parse_zxid(last)?,
+                    bytes: bytes.parse().ok()?,
+                    sha: unhex(sha)?,
+                    time_ms: time_ms.parse().ok()?,
+                });
+            }
             _ => return None,
         }
         Some(())
@@ -236,8 +322,14 @@ fn unless_dash<T>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<Optio
     if text == "-" { Some(None) } else { parse(text).map(Some) }
 }
 
-fn digest_of(lines: &str) -> String {
-    to_hex(&Sha256::digest(lines.as_bytes()))
+fn digest_of(previous: &str, lines: &str) -> String {
+    to_hex(&Sha256::new().chain_update(previous).chain_update(lines).finalize())
+}
+
+/// A block with its last line, and its digest.
+fn sealed(previous: &str, lines: String) -> (String, String) {
+    let digest = digest_of(previous, &lines);
+    (format!("{lines}{DIGEST_PREFIX}{digest}\n"), digest)
 }
 
 /// A name that leads to no other folder.
@@ -302,12 +394,13 @@ pub(super) mod tests {
         let manifest = Manifest {
             epoch: Epoch(3),
             seen_ms: Some(10),
+            doubt: Some(Doubt { served: Some(Zxid(12)), why: "a b  c d e f g sha256 h".into() }),
             mark: Some(mark),
             snapshots: vec![snapshot(0, 2), fresh],
             segments: vec![segment(1, 9)],
         };
-        let text = manifest.to_text();
-        assert_eq!(Manifest::parse(&text), Ok(manifest));
+        let (text, _) = manifest.to_text();
+        assert_eq!(Manifest::parse(&text).unwrap().manifest, manifest);
         for at in 0..text.len() {
             let mut bytes = text.clone().into_bytes();
             bytes[at] ^= 1;
@@ -318,11 +411,36 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn a_block_counts_only_as_a_whole() {
+        let waiting = Snapshot { usable_ms: None, ..snapshot(8, 10) };
+        let before = Manifest {
+            doubt: Some(Doubt { served: None, why: "cut off".into() }),
+            snapshots: vec![snapshot(0, 2), waiting],
+            segments: vec![segment(1, 4), segment(5, 9)],
+            ..Manifest::default()
+        };
+        let after = Manifest {
+            snapshots: vec![snapshot(0, 2), snapshot(8, 10)],
+            segments: vec![segment(1, 4), segment(5, 11), segment(12, 13)],
+            ..Manifest::default()
+        };
+        let (first, digest) = before.to_text();
+        let (block, _) = after.to_block(&digest, before.final_entries());
+        assert!(!block.contains("log.1 ") && !block.contains("snapshot.0"), "{block}");
+        assert_eq!(Manifest::parse(&format!("{first}{block}")).unwrap().manifest, after);
+        for at in 1..block.len() - 1 {
+            let torn = Manifest::parse(&format!("{first}{}", &block[..at])).unwrap();
+            assert!(torn.manifest == before && torn.has_rest && !torn.takes_blocks, "{at}");
+        }
+    }
+
+    #[test]
     fn a_name_cannot_lead_out_of_the_folder() {
-        let text = Manifest { snapshots: vec![snapshot(1, 1)], ..Manifest::default() }.to_text();
+        let (text, _) =
+            Manifest { snapshots: vec![snapshot(1, 1)], ..Manifest::default() }.to_text();
         let (lines, _) = text.rsplit_once("sha256 ").unwrap();
         let lines = lines.replace("snapshot.1 ", "snapshot.1./../../x ");
-        let digest = digest_of(&lines);
+        let digest = digest_of("", &lines);
         assert!(Manifest::parse(&format!("{lines}sha256 {digest}\n")).unwrap_err().contains("x"));
     }
 }

@@ -3,7 +3,7 @@
 use super::error::{BackupError, at};
 use super::manifest::{Manifest, Segment, Snapshot, SourceLogPosition};
 use super::relation::Fork;
-use super::store::{DigestedFile, PIECE_BYTES, SegmentWriter, Store};
+use super::store::{DigestedFile, ManifestEnd, PIECE_BYTES, SegmentWriter, Store};
 use crate::persistence::LogRecord;
 use crate::proto::Zxid;
 
@@ -12,6 +12,8 @@ pub(super) struct OpenHistory {
     pub(super) number: u32,
     /// The content of the files. The stored manifest is that of the last `save`.
     pub(super) manifest: Manifest,
+    /// The end of the stored one; `None` if it has to be written again as a whole.
+    pub(super) end: Option<ManifestEnd>,
     /// `None` at first: a process never appends to a log of another one, whose digest it would have
     /// to compute again.
     writer: Option<SegmentWriter>,
@@ -24,14 +26,14 @@ pub(super) struct OpenHistory {
 impl OpenHistory {
     /// Opens an existing history. Removes the remains of a crash.
     pub(super) fn open(store: &Store, number: u32) -> Result<OpenHistory, BackupError> {
-        let manifest = store.load_newest(number)?;
-        store.tidy(number, &manifest)?;
-        Ok(OpenHistory::of(number, manifest))
+        let text = store.load_newest(number)?;
+        let end = store.tidy(number, &text)?;
+        Ok(OpenHistory::of(number, text.manifest, end))
     }
 
-    fn of(number: u32, manifest: Manifest) -> OpenHistory {
+    fn of(number: u32, manifest: Manifest, end: Option<ManifestEnd>) -> OpenHistory {
         let last = manifest.last();
-        OpenHistory { number, manifest, writer: None, last, unsaved: 0 }
+        OpenHistory { number, manifest, end, writer: None, last, unsaved: 0 }
     }
 
     /// A new history that begins with this snapshot, which is in its folder.
@@ -41,9 +43,9 @@ impl OpenHistory {
         (base, mark): (Snapshot, Option<SourceLogPosition>),
     ) -> Result<OpenHistory, BackupError> {
         let manifest = Manifest { mark, snapshots: vec![base], ..Manifest::default() };
-        store.save(number, &manifest)?;
+        let end = store.save(number, &manifest)?;
         store.settle(number)?;
-        Ok(OpenHistory::of(number, manifest))
+        Ok(OpenHistory::of(number, manifest, Some(end)))
     }
 
     /// Begins a new history that shares the past of this one up to a fork. `None` if this one has
@@ -74,10 +76,11 @@ impl OpenHistory {
             self.share(store, number, &snapshot.name)?;
         }
         let epoch = self.manifest.epoch;
-        let manifest = Manifest { epoch, seen_ms: None, mark: Some(mark), snapshots, segments };
-        store.save(number, &manifest)?;
+        let manifest =
+            Manifest { epoch, mark: Some(mark), snapshots, segments, ..Manifest::default() };
+        let end = store.save(number, &manifest)?;
         store.settle(number)?;
-        Ok(Some(OpenHistory::of(number, manifest)))
+        Ok(Some(OpenHistory::of(number, manifest, Some(end))))
     }
 
     /// Gives another history a finished file of this one: a second name, or a copy where the file
@@ -168,10 +171,13 @@ impl OpenHistory {
         Ok(())
     }
 
-    /// Makes everything durable, and then replaces the manifest.
+    /// Makes everything durable, and then lists it in the manifest.
     pub(super) fn save(&mut self, store: &Store) -> Result<(), BackupError> {
         self.flush()?;
-        store.save(self.number, &self.manifest)?;
+        self.end = Some(match self.end.take() {
+            Some(end) => store.extend(self.number, &self.manifest, &end)?,
+            None => store.save(self.number, &self.manifest)?,
+        });
         self.unsaved = 0;
         Ok(())
     }

@@ -6,14 +6,17 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::args::RestoreArgs;
+use super::args::{RestoreArgs, read_configuration};
 use super::error::{BackupError, at};
+use super::later_counters::{self, LaterCounters};
 use super::manifest::first_of;
+use super::privacy::PrivateFiles;
 use super::restore::{self, RestoreDirectories};
 use super::restore_point::{RestorePoint, RestoreSelector};
 use super::restored_epochs::RestoreRecord;
+use super::snapshot_backup::SnapshotBackup;
 use super::store::Store;
-use super::{restored_tree, subtree, to_server};
+use super::{inspection, restored_tree, subtree, to_server};
 use crate::ToolError;
 use crate::common::millis::WallMs;
 use crate::common::os::exit_code::ExitCode;
@@ -22,6 +25,7 @@ use crate::common::progress::Progress;
 use crate::common::time;
 use crate::output::Output;
 use crate::persistence::real_disk::RealDisk;
+use crate::proto::Epoch;
 use crate::transfer::pipeline::Pipeline;
 use crate::transfer::report::Report;
 use crate::tree::DataTree;
@@ -32,24 +36,33 @@ type Summary = (String, Vec<(&'static str, Value)>);
 /// A restore whose state was found.
 struct Restore<'a> {
     args: &'a RestoreArgs,
-    store: Store,
-    point: RestorePoint,
+    origin: Origin,
     /// The state, for people: "after 0x5 of history 1".
     state: String,
 }
 
-pub(super) fn run(store: Store, args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
+/// Where the state comes from.
+enum Origin {
+    Folder(Store, RestorePoint),
+    Snapshot(SnapshotBackup),
+}
+
+/// What restored directories get.
+enum Content<'a> {
+    /// Copies of a snapshot and its logs.
+    Files(&'a Store, &'a RestorePoint),
+    /// A new snapshot.
+    Tree(Box<DataTree>),
+}
+
+pub(super) fn run(args: &RestoreArgs, out: &mut Output) -> Result<(), ToolError> {
     let mut report = Report::new(out, args.json);
-    let summary = restore(store, args, &mut report);
+    let summary = restore(args, &mut report);
     report.finish(summary)
 }
 
 /// Returns the summary, as text and as JSON.
-fn restore(
-    store: Store,
-    args: &RestoreArgs,
-    report: &mut Report<'_>,
-) -> Result<(String, Value), ToolError> {
+fn restore(args: &RestoreArgs, report: &mut Report<'_>) -> Result<(String, Value), ToolError> {
     let wanted = match (args.to_zxid, args.before_zxid, args.to_time) {
         (Some(zxid), ..) => RestoreSelector::Zxid(zxid),
         (_, Some(zxid), _) => RestoreSelector::Before(zxid),
@@ -61,58 +74,87 @@ fn restore(
             ToolError::new(ExitCode::InvalidInvocation, format!("--subtree {path}: {error}"))
         })?;
     }
-    let point = RestorePoint::find(&store, wanted, args.history)?;
-    if wanted == RestoreSelector::Newest && args.history.is_none() {
-        point.check_is_latest(&store)?;
-    }
-    if matches!(wanted, RestoreSelector::Newest | RestoreSelector::Time(_))
-        && args.history.is_none()
-    {
-        point.check_has_earlier_ends(&store)?.iter().for_each(|warning| report.out.note(warning));
-    }
-    if wanted == RestoreSelector::Newest
-        && args.history.is_none()
-        && store.load(point.history)?.seen_ms.is_none()
-    {
-        report
-            .out
-            .note("This history was never up to date, so the server may have had a later state");
-    }
-    let (number, last) = (point.history, point.last);
-    let newest = store.numbers()?.last().copied();
-    if wanted == RestoreSelector::Newest && args.history.is_none() && newest != Some(number) {
-        report.out.note("The newest history has no state to restore yet, so this is an older one");
-    }
-    let detail = match (args.before_zxid, point.time_ms) {
-        (Some(zxid), _) => format!(", right before {zxid}"),
-        (None, Some(time_ms)) => {
-            format!(", whose last transaction is of {}", time::rfc3339(WallMs(time_ms)))
+    let dirs = match (&args.conf, &args.to_data_dir) {
+        (Some(conf), _) => {
+            let server = read_configuration(conf)?.server;
+            Some((server.data_dir, server.data_log_dir))
         }
-        (None, None) => String::new(),
+        (None, dir) => {
+            dir.as_ref().map(|dir| (dir.clone(), args.to_log_dir.as_ref().unwrap_or(dir).clone()))
+        }
     };
-    let state = format!("after {last} of history {number}{detail}");
-    let restore = Restore { args, store, point, state };
-    let (text, target) = match (&args.to_data_dir, &args.subtree) {
-        (Some(data_dir), _) => {
-            let log_dir = args.to_log_dir.as_ref().unwrap_or(data_dir);
-            match args.dry_run {
-                true => (restore.preview_directories(data_dir, log_dir, report.out)?, Vec::new()),
-                false => restore.write_directories(data_dir, log_dir, report.out)?,
-            }
-        }
+    let restore = match SnapshotBackup::is_at(&args.from) {
+        true => Restore::of_snapshot(args, wanted)?,
+        false => Restore::of_folder(args, wanted, report.out)?,
+    };
+    let (text, target) = match (&dirs, &args.subtree) {
+        (Some((data_dir, log_dir)), _) => match args.dry_run {
+            true => (restore.preview_directories(data_dir, log_dir, report.out)?, Vec::new()),
+            false => restore.write_directories(data_dir, log_dir, report.out)?,
+        },
         (None, Some(path)) => restore.write_to_server(path, report)?,
         (None, None) => return Err(ToolError::usage("--servers needs --subtree")),
     };
+    let (history, zxid, bytes) = match &restore.origin {
+        Origin::Folder(_, point) => (Some(point.history), Some(point.last), point.bytes()),
+        Origin::Snapshot(file) => (None, file.zxid, file.bytes),
+    };
     let state = [
-        ("history", json!(number)),
-        ("zxid", json!(last.to_string())),
-        ("bytes", json!(restore.point.bytes())),
+        ("history", json!(history)),
+        ("zxid", json!(zxid.map(|zxid| zxid.to_string()))),
+        ("bytes", json!(bytes)),
         ("dry_run", json!(args.dry_run)),
     ];
     Ok((text, Value::from_iter(state.into_iter().chain(target))))
 }
 
-impl Restore<'_> {
+impl<'a> Restore<'a> {
+    fn of_folder(
+        args: &'a RestoreArgs,
+        wanted: RestoreSelector,
+        out: &mut Output,
+    ) -> Result<Restore<'a>, BackupError> {
+        let store = Store::on_disk(args.from.clone());
+        let point = RestorePoint::find(&store, wanted, args.history)?;
+        let (number, last) = (point.history, point.last);
+        let is_newest = wanted == RestoreSelector::Newest && args.history.is_none();
+        if is_newest {
+            point.check_is_latest(&store)?;
+            point.check_is_complete(&store)?;
+            // A copy that was made while the backup ran looks like that.
+            if let Err(error) = inspection::verify_edition(&store, number) {
+                out.note(&format!("History {number} may have later states: {error}"));
+            }
+        }
+        if is_newest || matches!(wanted, RestoreSelector::Time(_)) && args.history.is_none() {
+            point.check_has_earlier_ends(&store)?.iter().for_each(|warning| out.note(warning));
+        }
+        let detail = match (args.before_zxid, point.time_ms) {
+            (Some(zxid), _) => format!(", right before {zxid}"),
+            (None, Some(time_ms)) => {
+                format!(", whose last transaction is of {}", time::rfc3339(WallMs(time_ms)))
+            }
+            (None, None) => String::new(),
+        };
+        let state = format!("after {last} of history {number}{detail}");
+        Ok(Restore { args, origin: Origin::Folder(store, point), state })
+    }
+
+    fn of_snapshot(
+        args: &'a RestoreArgs,
+        wanted: RestoreSelector,
+    ) -> Result<Restore<'a>, ToolError> {
+        let name = args.from.display();
+        if wanted != RestoreSelector::Newest || args.history.is_some() || args.allow_wrong_digests {
+            return Err(ToolError::usage(format!(
+                "{name} is a file, and a snapshot has only one state. --to-zxid, --before-zxid, --to-time, \
+                 --history and --allow-wrong-digests need the folder of a backup"
+            )));
+        }
+        let origin = Origin::Snapshot(SnapshotBackup::check(&args.from)?);
+        Ok(Restore { args, origin, state: format!("in the snapshot {name}") })
+    }
+
     fn write_to_server(&self, path: &str, report: &mut Report<'_>) -> Result<Summary, ToolError> {
         let Restore { args, state, .. } = self;
         let servers = args.connection.servers(args.to_server.as_ref())?;
@@ -128,11 +170,22 @@ impl Restore<'_> {
                 "{path} did not exist at that time; `backup log` shows when it did"
             )));
         }
+        let later = match &self.origin {
+            Origin::Folder(store, point) => {
+                later_counters::find(store, point, (&tree, path), |error| {
+                    report
+                        .out
+                        .note(&format!("{error}. Its sequence numbers may be given out again"));
+                })?
+            }
+            Origin::Snapshot(_) => LaterCounters::new(),
+        };
+        let part = to_server::Part { tree: &tree, top: path, later: &later };
         report.out.note(&format!("Target: {servers}"));
         let pipeline = Pipeline::open(connector, &servers)?;
         let (counts, kept) = match args.dry_run {
-            true => to_server::preview(&tree, path, pipeline, args.counters, report)?,
-            false => (to_server::write(&tree, path, pipeline, args.counters)?, 0),
+            true => to_server::preview(part, pipeline, args.counters, report)?,
+            false => (to_server::write(part, pipeline, args.counters)?, 0),
         };
         let (counts, nodes) = counts.summary()?;
         let ephemerals = to_server::ephemerals(&tree, path);
@@ -147,25 +200,34 @@ impl Restore<'_> {
         Ok((text, vec![("path", json!(path)), ("nodes", nodes), ("ephemerals", json!(ephemerals))]))
     }
 
-    /// A part is restored without its log, so no server will compare the digests later. A mismatch
-    /// is no reason to refuse: Java logs some wrong digests, and this may be the only copy.
+    /// A part is restored without its log, so no server will compare the digests later.
     fn load_tree(&self, out: &mut Output) -> Result<DataTree, BackupError> {
-        let (tree, _) = restored_tree::load(&self.store, &self.point)?;
+        let (tree, _) = match &self.origin {
+            Origin::Folder(store, point) => restored_tree::load(store, point)?,
+            Origin::Snapshot(file) => file.load()?,
+        };
         if tree.digest_mismatches() > 0 || restored_tree::missing_txn(&tree).is_some() {
-            out.note(
-                "Warning: this state does not match the digests in the log, so transactions may be \
-                 missing. Check the result, or use a backup of another member",
-            );
+            let doubt =
+                "This state does not match the digests in the log, so transactions may be missing";
+            // Java logs some wrong digests, and this may be the only copy.
+            if !self.args.allow_wrong_digests {
+                return Err(BackupError::Refused(format!(
+                    "{doubt}. Use a backup of another member, or add --allow-wrong-digests and check the result"
+                )));
+            }
+            out.note(doubt);
         }
         Ok(tree)
     }
 
-    /// The tree with only the wanted part; `None` if all is wanted.
-    fn load_part(&self, out: &mut Output) -> Result<Option<DataTree>, BackupError> {
-        let Some(path) = &self.args.subtree else { return Ok(None) };
+    /// What the directories get.
+    fn content(&self, out: &mut Output) -> Result<Content<'_>, BackupError> {
+        if let (Origin::Folder(store, point), None) = (&self.origin, &self.args.subtree) {
+            return Ok(Content::Files(store, point));
+        }
         let mut tree = self.load_tree(out)?;
-        subtree::prune(&mut tree, path)?;
-        Ok(Some(tree))
+        subtree::prune(&mut tree, self.args.subtree.as_deref().unwrap_or("/"))?;
+        Ok(Content::Tree(Box::new(tree)))
     }
 
     fn write_directories(
@@ -174,24 +236,46 @@ impl Restore<'_> {
         log_dir: &Path,
         out: &mut Output,
     ) -> Result<Summary, BackupError> {
-        let Restore { args, store, point, state } = self;
-        let part = self.load_part(out)?;
+        let Restore { args, origin, state } = self;
+        let content = self.content(out)?;
+        let known = match &content {
+            Content::Files(_, point) => point.last.epoch(),
+            Content::Tree(tree) => tree.last_processed_zxid().epoch(),
+        };
+        let (source, is_member) = match origin {
+            Origin::Folder(store, point) => (store.folder(point.history), point.is_member),
+            Origin::Snapshot(file) => (file.path.clone(), known > Epoch(0)),
+        };
+        let _private = PrivateFiles::begin(&[&args.from, &source], data_dir);
         // From here on nothing should fail, because the directories count as unfinished.
         let target = RestoreDirectories::create(Arc::new(RealDisk), data_dir, log_dir)?;
-        let restored =
-            RestoreRecord::plan(store, point, args.subtree.as_deref(), &place(data_dir))?;
-        let epoch = restored.epoch;
-        match part {
-            None => restore::restore(store, point, &target, epoch)?,
-            Some(mut tree) => subtree::write(&mut tree, &target, first_of(epoch), point.is_member)?,
+        let record = match origin {
+            Origin::Folder(store, point) => Some((
+                store,
+                RestoreRecord::plan(store, point, args.subtree.as_deref(), &place(data_dir))?,
+            )),
+            Origin::Snapshot(_) => None,
+        };
+        let epoch = record.as_ref().map_or(RestoreRecord::epoch_after(known), |(_, it)| it.epoch);
+        match content {
+            Content::Files(store, point) => restore::restore(store, point, &target, epoch)?,
+            Content::Tree(mut tree) => {
+                subtree::write(&mut tree, &target, first_of(epoch), is_member)?
+            }
         }
-        if let Some(error) = restored.finish(store, &target)? {
+        let unrecorded = match record {
+            Some((store, record)) => record.finish(store, &target)?.map(|error| error.to_string()),
+            None => target.finish(epoch).map(|()| {
+                is_member.then(|| "A snapshot keeps no record of its restores".to_owned())
+            })?,
+        };
+        if let Some(why) = unrecorded {
             out.note(&format!(
-                "{error}. So the next restore from this backup may use the epoch {epoch} once more: make \
+                "{why}. So the next restore from this backup may use the epoch {epoch} once more: make \
                  sure that no member keeps the data of this one then"
             ));
         }
-        if point.is_member {
+        if is_member {
             out.note(
                 "To take an ensemble back to this state, restore all of its members before any of them \
                  starts. A member that has only lost its disk needs no restore: start it with an empty \
@@ -209,7 +293,7 @@ impl Restore<'_> {
         log_dir: &Path,
         out: &mut Output,
     ) -> Result<String, BackupError> {
-        let Restore { store, point, state, .. } = self;
+        let state = &self.state;
         let target = RestoreDirectories::find_empty(Arc::new(RealDisk), data_dir, log_dir)?;
         for dir in [&target.snap_dir, &target.log_dir] {
             // A relative path may have no part that exists.
@@ -219,9 +303,9 @@ impl Restore<'_> {
                 return Err(at("create", dir)(std::io::Error::other(why)));
             }
         }
-        let content = match self.load_part(out)? {
-            Some(tree) => format!("a snapshot of {} nodes", tree.node_count()),
-            None => {
+        let content = match self.content(out)? {
+            Content::Tree(tree) => format!("a snapshot of {} nodes", tree.node_count()),
+            Content::Files(store, point) => {
                 let mut progress = Progress::new(point.bytes(), false);
                 store.check_snapshot(point.history, &point.snapshot, &mut progress)?;
                 for segment in &point.segments {

@@ -86,8 +86,23 @@ impl RestorePoint {
         Err(self.ask_for_choice((last, *number), &survey))
     }
 
-    /// Returns a warning for each earlier history whose end this state has passed over. A leader may have
-    /// cut that off. Fails if the server went back to a bare snapshot, as it does without its logs.
+    /// Fails if the server may have had a later state than this newest one.
+    pub(super) fn check_is_complete(&self, store: &Store) -> Result<(), BackupError> {
+        let (number, last) = (self.history, self.last);
+        let manifest = store.load(number)?;
+        let newer = store.numbers()?.pop().filter(|newest| *newest != number);
+        let newer = newer
+            .map(|newest| format!("History {newest} is newer, and has no state to restore yet"));
+        let Some(why) = newer.as_deref().or(manifest.why_incomplete()) else { return Ok(()) };
+        Err(BackupError::Refused(format!(
+            "History {number} may lack the writes after {last}. {why}. To restore it as it is, add \
+             --history {number}"
+        )))
+    }
+
+    /// Returns a warning for each earlier history whose end this state has passed over, where a leader may
+    /// have cut that off: it then goes on in another epoch. Fails in all other cases, as when the server
+    /// went back to a bare snapshot.
     pub(super) fn check_has_earlier_ends(&self, store: &Store) -> Result<Vec<String>, BackupError> {
         let survey = store.survey()?;
         let own = survey.sound.iter().map(as_ref).find(|(number, _)| *number == self.history);
@@ -107,7 +122,7 @@ impl RestorePoint {
                 "History {} lacks the transactions after {common} that history {number} has, up to {last}",
                 self.history
             );
-            if common == first {
+            if common == first || own.1.contains(common.next()) {
                 return Err(BackupError::Refused(format!("{lack}. {CHOICE}. {}", there(&survey))));
             }
             warnings
@@ -249,19 +264,26 @@ fn check_was_current(
 ) -> Result<(), BackupError> {
     let number = point.history;
     let history = survey.sound.iter().find(|(found, _)| *found == number);
-    let Some(end_ms) = history.and_then(|(_, manifest)| manifest.end_ms()) else { return Ok(()) };
+    let Some((_, manifest)) = history else { return Ok(()) };
+    let Some(mut end_ms) = manifest.end_ms() else { return Ok(()) };
+    let why = manifest.why_incomplete().filter(|_| point.last == manifest.last());
+    if why.is_some() {
+        // The time of its first state may be that of the copy.
+        end_ms = manifest.last_time_ms().max(manifest.seen_ms).unwrap_or(0);
+    }
     let mut later = survey.sound.iter().filter(|(found, _)| *found > number).map(|(_, it)| it);
     let next = later.find(|manifest| manifest.end_ms() >= Some(time_ms));
     let is_in_gap = next.is_some_and(|manifest| manifest.first_ms().is_none_or(|ms| ms > time_ms));
-    let tolerance_ms = if is_in_gap { 0 } else { TOLERANCE_MS };
+    let tolerance_ms = if is_in_gap || why.is_some() { 0 } else { TOLERANCE_MS };
     if time_ms <= end_ms.saturating_add(tolerance_ms) {
         return Ok(());
     }
     Err(BackupError::Refused(format!(
-        "The backup does not know the state at {}: history {number} was last up to date at {}. For its \
+        "The backup does not know the state at {}: history {number} was last up to date at {}. {}For its \
          last state before that time, add --history {number}. {}",
         time::rfc3339(WallMs(time_ms)),
         time::rfc3339(WallMs(end_ms)),
+        why.map(|why| format!("{why}. ")).unwrap_or_default(),
         there(survey)
     )))
 }

@@ -51,6 +51,11 @@ impl RestoreRecord {
         Ok(RestoreRecord { epoch, state, target })
     }
 
+    /// The epoch for a single snapshot of this one, which has no folder to record it.
+    pub(super) fn epoch_after(known: Epoch) -> Epoch {
+        choose(known, &[], ("", ""))
+    }
+
     /// Records the restore durably, and then lets servers start from `target`. In the other order a crash in
     /// between would leave members with an epoch that the next restore uses once more. Returns the reason if
     /// the restore cannot be recorded.

@@ -7,8 +7,9 @@
 use std::path::PathBuf;
 
 use super::error::{BackupError, is_damage, is_gone};
+use super::evidence::{Copied, LogAfterSnapshot};
 use super::expiry;
-use super::manifest::{Snapshot, SourceLogPosition};
+use super::manifest::{Doubt, Snapshot, SourceLogPosition};
 use super::open_history::OpenHistory;
 use super::relation::{LogRelation, relate};
 use super::retention::restorable;
@@ -16,7 +17,7 @@ use super::source::SourceDirectories;
 use super::store::Store;
 use crate::persistence::file_names::ZxidFile;
 use crate::persistence::{Gap, History, Loss};
-use crate::proto::Zxid;
+use crate::proto::{Epoch, Zxid};
 
 /// The number of bytes after which the manifest is saved while there is more to copy. A crash costs
 /// no more than this.
@@ -28,6 +29,9 @@ const POLLS_SKIPPED_MAX: u32 = 64;
 
 /// The interval of noting in the manifest that the backup is up to date, in milliseconds.
 const SEEN_STEP_MS: i64 = 30_000;
+
+/// The longest interval of looking for expired files, which reads all manifests.
+const EXPIRY_STEP_MS: i64 = 60_000;
 
 /// Copies one server's files into one backup.
 pub(super) struct Shipper {
@@ -49,15 +53,19 @@ pub(super) struct Shipper {
     next_pause: u32,
     /// The last history that this process does not go on with, because it is damaged.
     given_up: Option<u32>,
-    /// Whether the last poll has copied everything up to the end of the server's log.
-    is_current: bool,
+    /// Whether the last poll has copied all that can be read of the server's log.
+    is_at_end: bool,
+    /// When expired files were last removed.
+    expired_ms: Option<i64>,
+    /// The history's `seen_ms`, when this process has last stored it.
+    noted_ms: Option<i64>,
     /// Why the server seems to have more than the last record that was read. It may still be writing
     /// the next one.
     unread: Option<String>,
     /// Whether a snapshot that no log follows becomes a history, although a start would not load it.
     takes_all: bool,
-    /// Whether no log of the server has reached its snapshot at the last poll.
-    lacks_logs: bool,
+    /// What the last poll has found.
+    log_after_snapshot: LogAfterSnapshot,
 }
 
 /// The position of the server's log in relation to the history.
@@ -100,10 +108,12 @@ impl Shipper {
             pause: 0,
             next_pause: 1,
             given_up: None,
-            is_current: false,
+            is_at_end: false,
+            expired_ms: None,
+            noted_ms: None,
             unread: None,
             takes_all: false,
-            lacks_logs: false,
+            log_after_snapshot: LogAfterSnapshot::Present,
         }
     }
 
@@ -114,7 +124,7 @@ impl Shipper {
         while self.source.snapshots()?.iter().any(|file| file.zxid > last)
             && self.begin(Some(last), &mut poll)?
         {
-            let outcome = self.ship_log(&mut poll)?;
+            let outcome = self.ship_log()?;
             let Some(history) = &mut self.history else { break };
             history.cover(&self.store, now_ms)?;
             history.save(&self.store)?;
@@ -135,19 +145,49 @@ impl Shipper {
         self.given_up.is_some()
     }
 
-    pub(super) fn lacks_logs(&self) -> bool {
-        self.lacks_logs
+    /// What the last poll has achieved.
+    pub(super) fn copied(&self) -> Copied {
+        let manifest = self.history.as_ref().map(|history| &history.manifest);
+        let last = manifest.and_then(restorable).map(|(_, last)| last);
+        Copied {
+            last,
+            last_ms: manifest.and_then(|manifest| manifest.last_time_ms()),
+            is_at_end: self.is_at_end,
+            unread: self.unread.clone(),
+            log_after_snapshot: self.log_after_snapshot,
+            is_of_member: self.source.epoch() > Epoch(0),
+            doubt: manifest.and_then(|manifest| manifest.doubt.clone()),
+        }
+    }
+
+    /// Notes in the manifest when the history has had the server's last state, or why it lacks that.
+    /// A mere later time is stored only now and then, unless the note `is_last`.
+    pub(super) fn note(
+        &mut self,
+        verdict: Result<i64, &Doubt>,
+        is_last: bool,
+    ) -> Result<(), BackupError> {
+        let Some(history) = &mut self.history else { return Ok(()) };
+        let manifest = &mut history.manifest;
+        let before = (manifest.seen_ms, manifest.doubt.take());
+        manifest.seen_ms = manifest.seen_ms.max(verdict.ok());
+        let served = before.1.as_ref().and_then(|earlier| earlier.served);
+        manifest.doubt =
+            verdict.err().map(|it| Doubt { served: it.served.max(served), ..it.clone() });
+        let step_ms = if is_last { 1 } else { SEEN_STEP_MS };
+        let due_ms = self.noted_ms.map_or(i64::MIN, |noted_ms| noted_ms.saturating_add(step_ms));
+        let is_first = before.0.is_none() && manifest.seen_ms.is_some();
+        if is_first || manifest.doubt != before.1 || verdict.is_ok_and(|at_ms| at_ms >= due_ms) {
+            self.noted_ms = manifest.seen_ms;
+            history.save(&self.store).inspect_err(|_| self.close_history())?;
+        }
+        Ok(())
     }
 
     /// Whether a snapshot waits for the log that covers it.
     pub(super) fn is_waiting(&self) -> bool {
         let snapshots = self.history.iter().flat_map(|history| &history.manifest.snapshots);
         snapshots.into_iter().any(|snapshot| snapshot.usable_ms.is_none())
-    }
-
-    /// Whether the last poll has copied everything up to the end of the server's log.
-    pub(super) fn is_current(&self) -> bool {
-        self.is_current
     }
 
     /// Copies the new parts of the server's files. `now_ms` is the time of the wall clock. After an
@@ -176,11 +216,11 @@ impl Shipper {
     fn close_history(&mut self) {
         self.history = None;
         self.log_state = SourceLogState::Unknown;
-        self.is_current = false;
+        self.is_at_end = false;
     }
 
     fn try_poll(&mut self, now_ms: i64, poll: &mut PollReport) -> Result<(), BackupError> {
-        self.is_current = false;
+        self.is_at_end = false;
         if self.pause > 0 {
             self.pause -= 1;
             return Ok(());
@@ -188,11 +228,12 @@ impl Shipper {
         if self.history.is_none() {
             self.open_newest(poll)?;
             self.expire(now_ms)?;
+            self.expired_ms = None;
         }
         if !self.find_place(poll)? {
             return Ok(());
         }
-        let is_at_end = match self.ship_log(poll)? {
+        let is_at_end = match self.ship_log()? {
             ShipOutcome::Reached => true,
             ShipOutcome::Lost => {
                 self.log_state = SourceLogState::Unknown;
@@ -206,10 +247,9 @@ impl Shipper {
                     return Ok(());
                 }
                 // The next poll handles a further gap.
-                matches!(self.ship_log(poll)?, ShipOutcome::Reached)
+                matches!(self.ship_log()?, ShipOutcome::Reached)
             }
         };
-        let is_current = is_at_end && self.unread.is_none();
         let Some(history) = &mut self.history else { return Ok(()) };
         let mut has_changed = match history.cover(&self.store, now_ms) {
             Err(error) if error.is_damage() => {
@@ -221,17 +261,16 @@ impl Shipper {
         };
         let epoch = self.source.epoch().max(history.manifest.epoch);
         has_changed |= std::mem::replace(&mut history.manifest.epoch, epoch) != epoch;
-        let seen_ms = history.manifest.seen_ms.unwrap_or(i64::MIN);
-        if is_current && seen_ms.saturating_add(SEEN_STEP_MS) <= now_ms {
-            history.manifest.seen_ms = Some(now_ms);
-            has_changed = true;
-        }
-        self.is_current = is_current;
+        self.is_at_end = is_at_end;
         if has_changed {
             history.save(&self.store)?;
         }
         // The next snapshot may need the space.
-        self.expire(now_ms)?;
+        let step_ms = self.keep_ms.map_or(0, |keep_ms| EXPIRY_STEP_MS.min(keep_ms / 10));
+        if self.expired_ms.is_none_or(|last_ms| !(0..step_ms).contains(&(now_ms - last_ms))) {
+            self.expire(now_ms)?;
+            self.expired_ms = Some(now_ms);
+        }
         if let Some(snapshot) = self.ship_snapshot(poll)?
             && let Some(history) = &mut self.history
         {
@@ -365,7 +404,10 @@ impl Shipper {
         }
         for file in snapshots {
             let place = match self.position_after(file.zxid, &held) {
-                Err(BackupError::Files(error)) if is_damage(&error) => continue,
+                // As for a start, damage does not matter in a log that ends with the snapshot.
+                Err(BackupError::Files(error)) if is_damage(&error) => {
+                    held.logs.iter().any(|log| log.zxid == file.zxid.next()).then_some(None)
+                }
                 other => other?,
             };
             let Some(mark) = place else { continue };
@@ -416,10 +458,7 @@ impl Shipper {
     }
 
     /// Copies the log's new records.
-    fn ship_log(
-        &mut self,
-        PollReport { notes }: &mut PollReport,
-    ) -> Result<ShipOutcome, BackupError> {
+    fn ship_log(&mut self) -> Result<ShipOutcome, BackupError> {
         let Some(history) = &mut self.history else { return Ok(ShipOutcome::Reached) };
         let log = match &history.manifest.mark {
             Some(mark) => self.source.read_after(mark)?,
@@ -439,7 +478,13 @@ impl Shipper {
                     if matches!(is_at_end, Ok(false)) {
                         continue;
                     }
-                    damage_at_end = is_at_end.err().map(|error| error.to_string());
+                    damage_at_end = match is_at_end {
+                        Ok(_) => log.log_with_hole()?.map(|name| {
+                            let path = self.source.log_dir.join(name);
+                            format!("{}: transactions follow a hole", path.display())
+                        }),
+                        Err(error) => Some(error.to_string()),
+                    };
                     break;
                 }
                 Err(error) if is_damage(&error) => {
@@ -486,33 +531,22 @@ impl Shipper {
             return Ok(ShipOutcome::Gap(format!("The server's log may have a gap after {last}")));
         }
         let logged = log.mark().map_or(Zxid::NONE, |mark| mark.zxid);
-        let unread = later.or_else(|| damage_at_end.or(self.judge_loss(&held, logged, notes)));
-        // A record that is being written is complete at the next poll.
-        if let Some(unread) = unread.as_ref().filter(|_| self.unread == unread) {
-            notes.push(format!("The server's log cannot be read on: {unread}"));
-        }
-        self.unread = unread;
+        let loss = self.judge_loss(&held, logged);
+        self.unread = later.or(damage_at_end).or(loss);
         Ok(ShipOutcome::Reached)
     }
 
-    /// Returns why the server has had more than its files. Missing logs prove nothing, and are only noted.
-    fn judge_loss(
-        &mut self,
-        held: &History,
-        logged: Zxid,
-        notes: &mut Vec<String>,
-    ) -> Option<String> {
-        let was_noted = std::mem::take(&mut self.lacks_logs);
-        let loss = held.loss(logged)?;
-        let emptied = held.emptied_log(|log| self.source.disk.is_empty(&log.path));
-        if !matches!(loss, Loss::NoLog(_)) || emptied.is_some() {
-            return Some(loss.to_string());
-        }
-        if !was_noted && held.base() > Zxid(0) {
-            notes.push(loss.to_string());
-        }
-        self.lacks_logs = true;
-        None
+    /// Returns why the server has had more than its files. Missing logs alone prove nothing.
+    fn judge_loss(&mut self, held: &History, logged: Zxid) -> Option<String> {
+        let loss = held.loss(logged);
+        self.log_after_snapshot = match loss {
+            Some(Loss::NoLog(_)) => LogAfterSnapshot::Missing,
+            None if logged == Zxid::NONE => LogAfterSnapshot::Awaited,
+            _ => LogAfterSnapshot::Present,
+        };
+        let emptied = || held.emptied_log(|log| self.source.disk.is_empty(&log.path));
+        let loss = loss.filter(|loss| !matches!(loss, Loss::NoLog(_)) || emptied().is_some());
+        loss.map(|loss| loss.to_string())
     }
 
     /// Copies the newest snapshot, once the log after the last one has grown to the length of that.
@@ -581,10 +615,11 @@ impl Shipper {
         let copied_ms = histories.iter().find_map(|(_, manifest)| manifest.last_time_ms());
         let newest_ms = copied_ms.max(self.source_ms).unwrap_or(now_ms).min(now_ms);
         let limit_ms = newest_ms.saturating_sub(keep_ms);
-        for (number, shorter) in expiry::expire(&self.store, &histories, limit_ms)? {
+        for (number, shorter, end) in expiry::expire(&self.store, &histories, limit_ms)? {
             if let Some(history) = self.history.as_mut().filter(|open| open.number == number) {
                 history.manifest.snapshots = shorter.snapshots;
                 history.manifest.segments = shorter.segments;
+                history.end = Some(end);
             }
         }
         Ok(Some(limit_ms))

@@ -11,7 +11,7 @@ use super::manifest::{Snapshot, SourceLogPosition};
 use super::store::{DigestedFile, PIECE_BYTES, Store};
 use crate::common::progress::Progress;
 use crate::common::text::java_number::parse_long;
-use crate::persistence::disk::{Disk, read_file};
+use crate::persistence::disk::Disk;
 use crate::persistence::file_names::{
     SNAPSHOT_FILE_PREFIX, ZxidFile, find_logs, log_files_from, sort_data_dir,
 };
@@ -63,10 +63,19 @@ impl SourceDirectories {
         file.size().map_err(at("stat", &snapshot.path))
     }
 
+    /// When the newest snapshot was written, in milliseconds since 1970; 0 if that is unknown.
+    pub(super) fn snapshot_time_ms(&self) -> i64 {
+        let newest = self.snapshots().ok().and_then(|mut files| files.pop());
+        let written_s = newest.and_then(|file| self.disk.modified_s(&file.path).ok());
+        written_s.unwrap_or(0).saturating_mul(1000)
+    }
+
     /// The accepted epoch; 0 if there is none, as for a standalone server.
     pub(super) fn epoch(&self) -> Epoch {
-        let bytes = read_file(self.disk.as_ref(), &self.snap_dir.join(ACCEPTED_EPOCH_FILE));
-        let text = String::from_utf8(bytes.unwrap_or_default()).unwrap_or_default();
+        let mut bytes = [0; 64];
+        let file = self.disk.open(&self.snap_dir.join(ACCEPTED_EPOCH_FILE));
+        let count = file.and_then(|mut file| file.read_at(0, &mut bytes)).unwrap_or(0);
+        let text = String::from_utf8_lossy(bytes.split_at(count).0);
         Epoch(parse_long(text.trim()).unwrap_or(0))
     }
 
@@ -241,6 +250,12 @@ impl SourceLog {
     /// server has finished another record meanwhile.
     pub(super) fn check_end(&mut self) -> Result<bool, PersistenceError> {
         self.open.as_mut().map_or(Ok(true), |(_, tail)| tail.check_end())
+    }
+
+    /// Called after [`check_end`](SourceLog::check_end). The log, if records follow a hole there.
+    pub(super) fn log_with_hole(&mut self) -> Result<Option<&str>, PersistenceError> {
+        let Some((name, tail)) = &mut self.open else { return Ok(None) };
+        Ok(tail.ends_at_hole()?.then_some(name))
     }
 
     /// The place of the last record.

@@ -11,7 +11,7 @@
 //! manifest. So nothing is removed from it, unless it has the file `tmp-unlisted`: that is there while
 //! a history is begun or removed.
 //!
-//! Files are written and synced first, then the manifest replaces the old one. So a crash leaves the
+//! Files are written and synced first, then the manifest grows or is replaced. So a crash leaves the
 //! old state, and at most files that the next run removes. It removes only files with names that a
 //! backup gives, and none if the manifest is not the newest one of its history; see `edition`.
 
@@ -21,16 +21,18 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
-use super::edition::{ManifestEdition, is_edition, is_edition_of, is_newest};
+use super::edition::{ManifestEdition, is_edition, is_edition_of, is_newest, was_growing};
 use super::error::{BackupError, at};
-use super::manifest::{Manifest, Segment, Sha, Snapshot};
+use super::manifest::{FinalEntries, Manifest, ManifestText, Segment, Sha, Snapshot};
 use crate::common::progress::Progress;
 use crate::jute::Jute;
+use crate::memory_limit;
 use crate::persistence::disk::{Disk, OutputFile, read_file};
 use crate::persistence::file_names::{
     LOG_FILE_PREFIX, SNAPSHOT_FILE_PREFIX, ZxidFile, make_log_name, make_snapshot_name,
     zxid_from_name,
 };
+use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{LogRecord, LogTail, PersistenceError, StreamMode};
 use crate::proto::file::{FILE_VERSION, FileHeader, TXNLOG_MAGIC};
 use crate::proto::{Epoch, TxnLogEntry, Zxid};
@@ -46,6 +48,25 @@ pub(super) const PIECE_BYTES: usize = 1 << 20;
 /// The number of bytes to write between two syncs. One large sync would fill the disk's queue, and
 /// delay the server's log if it is on the same disk.
 const SYNC_STEP_BYTES: usize = 8 << 20;
+
+/// A manifest of this length lists about a million files.
+const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+/// A manifest is written again as a whole when it has grown by twice its first length, and by this.
+const BLOCKS_BYTES_MIN: usize = 64 << 10;
+/// The readings after which a fault is not due to a running backup.
+pub(super) const READINGS: u32 = 5;
+
+/// The end of a stored manifest, where the next block goes.
+#[derive(Debug, Clone)]
+pub(super) struct ManifestEnd {
+    digest: String,
+    /// The name of its edition's file.
+    edition: String,
+    known: FinalEntries,
+    bytes: usize,
+    /// Until the manifest is written again as a whole.
+    bytes_left: usize,
+}
 
 /// The folder of a backup.
 #[derive(Clone)]
@@ -74,6 +95,10 @@ pub(super) struct LostHistory {
 }
 
 impl Store {
+    pub(super) fn on_disk(dir: PathBuf) -> Store {
+        Store { disk: Arc::new(RealDisk), dir }
+    }
+
     /// Finds all histories. A damaged or missing manifest does not hide the others.
     pub(super) fn survey(&self) -> Result<Survey, BackupError> {
         let mut survey = Survey::default();
@@ -154,24 +179,48 @@ impl Store {
 
     /// Reads a manifest.
     pub(super) fn load(&self, number: u32) -> Result<Manifest, BackupError> {
+        Ok(self.load_text(number)?.manifest)
+    }
+
+    fn load_text(&self, number: u32) -> Result<ManifestText, BackupError> {
         let path = self.manifest_path(number);
-        let bytes = read_file(self.disk.as_ref(), &path).map_err(at("read", &path))?;
-        Manifest::parse(&String::from_utf8_lossy(&bytes))
-            .map_err(|what| BackupError::Damaged { path, what })
+        let damaged = |what| BackupError::Damaged { path: path.clone(), what };
+        let bytes_max = MANIFEST_BYTES_MAX.min(memory_limit::for_text());
+        for _ in 0..READINGS {
+            let bytes = self.disk.length(&path).map_err(at("read", &path))?;
+            if bytes > MANIFEST_BYTES_MAX {
+                let mib = MANIFEST_BYTES_MAX >> 20;
+                return Err(damaged(format!("is longer than the limit of {mib} MiB")));
+            }
+            if bytes > bytes_max {
+                return Err(BackupError::Refused(memory_limit::refusal(&path)));
+            }
+            let bytes = read_file(self.disk.as_ref(), &path).map_err(at("read", &path))?;
+            let text = Manifest::parse(&String::from_utf8_lossy(&bytes)).map_err(damaged)?;
+            // Only the block that was being written may be incomplete.
+            if !text.has_rest || was_growing(&self.names(number)?, &text.digest) {
+                return Ok(text);
+            }
+        }
+        Err(damaged("its end is damaged or cut off".to_owned()))
+    }
+
+    fn names(&self, number: u32) -> Result<Vec<String>, BackupError> {
+        let folder = self.folder(number);
+        self.disk.list(&folder).map_err(at("list", &folder))
     }
 
     /// Reads a manifest that shall go on, or whose files may go. If it is not the newest one of its
     /// history, that is an error like damage.
-    pub(super) fn load_newest(&self, number: u32) -> Result<Manifest, BackupError> {
-        let manifest = self.load(number)?;
-        let folder = self.folder(number);
-        let names = self.disk.list(&folder).map_err(at("list", &folder))?;
-        let is_newest = match is_newest(&names, &manifest) {
+    pub(super) fn load_newest(&self, number: u32) -> Result<ManifestText, BackupError> {
+        let text = self.load_text(number)?;
+        let (folder, names) = (self.folder(number), self.names(number)?);
+        let is_newest = match is_newest(&names, &text.digest) {
             Some(is_newest) => is_newest,
-            None => !self.has_more(number, &names, &manifest)?,
+            None => !self.has_more(number, &names, &text.manifest)?,
         };
         if is_newest {
-            return Ok(manifest);
+            return Ok(text);
         }
         let folder = folder.display();
         let what = format!(
@@ -206,17 +255,23 @@ impl Store {
 
     /// Replaces a manifest durably. All files that it lists must be synced; their names become durable
     /// here.
-    pub(super) fn save(&self, number: u32, manifest: &Manifest) -> Result<(), BackupError> {
+    pub(super) fn save(
+        &self,
+        number: u32,
+        manifest: &Manifest,
+    ) -> Result<ManifestEnd, BackupError> {
+        let (text, digest) = manifest.to_text();
         let path = self.manifest_path(number);
         let temporary = self.dir.join(format!("{TEMPORARY_PREFIX}{MANIFEST_PREFIX}{number}"));
         let folder = self.folder(number);
         let names = self.disk.list(&folder).map_err(at("list", &folder))?;
-        let edition = folder.join(ManifestEdition::next(&names, manifest).name());
+        let name = ManifestEdition::next(&names, &digest).name();
+        let edition = folder.join(&name);
         self.disk.create(&edition).map_err(at("create", &edition))?;
         let write = || {
             self.disk.sync_dir(&folder)?;
             let mut file = self.disk.create(&temporary)?;
-            file.write(manifest.to_text().as_bytes())?;
+            file.write(text.as_bytes())?;
             file.sync()?;
             self.disk.rename(&temporary, &path)
         };
@@ -231,7 +286,33 @@ impl Store {
             let path = folder.join(name);
             self.disk.remove(&path).map_err(at("remove", &path))?;
         }
-        Ok(())
+        let (known, bytes_left) = (manifest.final_entries(), 2 * text.len() + BLOCKS_BYTES_MIN);
+        Ok(ManifestEnd { digest, edition: name, known, bytes: text.len(), bytes_left })
+    }
+
+    /// The same for a manifest that has lost no entry since it had this end. Mostly writes one block.
+    pub(super) fn extend(
+        &self,
+        number: u32,
+        manifest: &Manifest,
+        end: &ManifestEnd,
+    ) -> Result<ManifestEnd, BackupError> {
+        let (path, folder) = (self.manifest_path(number), self.folder(number));
+        let (block, digest) = manifest.to_block(&end.digest, end.known);
+        // Somebody may have put another copy into its place.
+        let is_same = self.disk.length(&path).is_ok_and(|bytes| bytes == end.bytes as u64);
+        let bytes_left = end.bytes_left.checked_sub(block.len()).filter(|_| is_same);
+        let (Some(bytes_left), Ok(mut file)) = (bytes_left, self.disk.append(&path)) else {
+            return self.save(number, manifest);
+        };
+        let edition = ManifestEdition::next(std::slice::from_ref(&end.edition), &digest).name();
+        let (new, old) = (folder.join(&edition), folder.join(&end.edition));
+        self.disk.create(&new).map_err(at("create", &new))?;
+        self.sync_folder(number)?;
+        file.write(block.as_bytes()).and_then(|()| file.sync()).map_err(at("write", &path))?;
+        self.disk.remove(&old).map_err(at("remove", &old))?;
+        let (known, bytes) = (manifest.final_entries(), end.bytes + block.len());
+        Ok(ManifestEnd { digest, edition, known, bytes, bytes_left })
     }
 
     /// Creates the folder of a new history, and returns its number, which is higher than all others.
@@ -294,10 +375,21 @@ impl Store {
 
     /// Removes the remains of a crash from a history: files that the manifest does not
     /// list, and the ends of logs after the listed length. The manifest must be the stored one,
-    /// and the newest.
-    pub(super) fn tidy(&self, number: u32, manifest: &Manifest) -> Result<(), BackupError> {
+    /// and the newest. Returns its end, if a block can follow.
+    pub(super) fn tidy(
+        &self,
+        number: u32,
+        text: &ManifestText,
+    ) -> Result<Option<ManifestEnd>, BackupError> {
+        let ManifestText { manifest, digest, first_block_bytes, bytes, .. } = text;
+        // A killed backup may have added a block without a sync, or a part of one.
+        let path = self.manifest_path(number);
+        match text.has_rest {
+            true => self.disk.cut_log(&path, *bytes as u64, &[]).map_err(at("cut", &path))?,
+            false => self.disk.sync_file(&path).map_err(at("sync", &path))?,
+        }
         let listed: HashSet<String> = manifest.names().collect();
-        self.remove_files(number, |name| !listed.contains(name) && !is_edition_of(name, manifest))?;
+        self.remove_files(number, |name| !listed.contains(name) && !is_edition_of(name, digest))?;
         self.settle(number)?;
         if let Some(segment) = manifest.segments.last()
             && self.excess_bytes(number, segment)? > 0
@@ -305,7 +397,16 @@ impl Store {
             let path = self.folder(number).join(segment.name());
             self.disk.cut_log(&path, segment.bytes, &[]).map_err(at("cut", &path))?;
         }
-        Ok(())
+        let mut editions = self.names(number)?;
+        editions.retain(|name| is_edition(name));
+        let only = editions.pop().filter(|_| editions.is_empty() && text.takes_blocks);
+        Ok(only.map(|edition| ManifestEnd {
+            digest: digest.clone(),
+            edition,
+            known: manifest.final_entries(),
+            bytes: *bytes,
+            bytes_left: (3 * first_block_bytes + BLOCKS_BYTES_MIN).saturating_sub(*bytes),
+        }))
     }
 
     /// Removes the snapshots and logs of a history that this manifest does not list.

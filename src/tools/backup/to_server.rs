@@ -3,6 +3,7 @@
 //! Creates missing nodes, and sets data and ACLs that differ. Deletes nothing. Ephemeral nodes are
 //! left out, because their sessions are gone.
 
+use super::later_counters::LaterCounters;
 use crate::ToolError;
 use crate::common::progress::Progress;
 use crate::proto::EphemeralType;
@@ -15,32 +16,38 @@ use crate::transfer::writer::Writer;
 use crate::tree::quotas::PROC_ZOOKEEPER;
 use crate::tree::{DataTree, NodeRef};
 
+/// A node of a tree, and everything below it.
+#[derive(Clone, Copy)]
+pub(super) struct Part<'a> {
+    pub(super) tree: &'a DataTree,
+    pub(super) top: &'a str,
+    pub(super) later: &'a LaterCounters,
+}
+
 /// Writes a node and everything below it. May be repeated after a failure.
 pub(super) fn write(
-    tree: &DataTree,
-    top: &str,
+    part @ Part { tree, top, .. }: Part<'_>,
     pipeline: Pipeline,
     counters: CounterArgs,
 ) -> Result<Counts, ToolError> {
     let mut progress = progress(tree, top);
-    let writer = Writer::check(pipeline, plan(tree, top), true, counters, move |_, _| {
+    let writer = Writer::check(pipeline, plan(part), true, counters, move |_, _| {
         progress.add(1);
         Ok(())
     })?;
-    writer.write(plan(tree, top))
+    writer.write(plan(part))
 }
 
 /// Prints what [`write()`] would do now, and the nodes that it would leave though the backup lacks
 /// them. Also returns the number of those. Only reads.
 pub(super) fn preview(
-    tree: &DataTree,
-    top: &str,
+    part @ Part { tree, top, .. }: Part<'_>,
     pipeline: Pipeline,
     counters: CounterArgs,
     report: &mut Report<'_>,
 ) -> Result<(Counts, u64), ToolError> {
     let (mut progress, mut kept) = (progress(tree, top), 0);
-    let writer = Writer::check(pipeline, plan(tree, top), true, counters, |step, pipeline| {
+    let writer = Writer::check(pipeline, plan(part), true, counters, |step, pipeline| {
         let path = &step.node.path;
         if let Some(action) = step.action() {
             report.change(action, path);
@@ -67,9 +74,9 @@ pub(super) fn ephemerals(tree: &DataTree, top: &str) -> usize {
     nodes(tree, top).filter(|(_, node)| node.ephemeral_type() == EphemeralType::Normal).count()
 }
 
-fn plan<'a>(tree: &'a DataTree, top: &'a str) -> Plan<'a> {
+fn plan(Part { tree, top, later }: Part<'_>) -> Plan<'_> {
     let above = ancestors(top).filter_map(|path| Some((path.to_owned(), tree.node(path)?)));
-    let lasting = above.chain(nodes(tree, top)).filter_map(|(path, node)| {
+    let lasting = above.chain(nodes(tree, top)).filter_map(move |(path, node)| {
         let kind = match node.ephemeral_type() {
             EphemeralType::Normal => return None,
             EphemeralType::Void => Kind::Persistent,
@@ -78,7 +85,10 @@ fn plan<'a>(tree: &'a DataTree, top: &'a str) -> Plan<'a> {
                 Kind::Ttl { ttl_ms: EphemeralType::ttl_of(node.ephemeral_owner()) }
             }
         };
-        Some(Ok(Node { path, data: node.data_buffer(), acl: node.acl().to_vec(), kind }))
+        // The stored cversion counts only creates.
+        let counter = u64::try_from(node.stat_persisted().cversion).unwrap_or(0);
+        let counter = counter.max(later.get(&path).copied().unwrap_or(0));
+        Some(Ok(Node { path, data: node.data_buffer(), acl: node.acl().to_vec(), kind, counter }))
     });
     Plan::new(top, lasting)
 }

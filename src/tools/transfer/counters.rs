@@ -1,14 +1,15 @@
-//! Finds the parents whose sequence counter would stay at or below the number of a child. Pure.
+//! Finds the parents whose sequence counter would stay below the one of the source, or at or below the
+//! number of a child. Pure.
 //!
-//! A counter is the number of children that were ever created. If it names an existing child, each
-//! sequential create fails, and a failed one does not advance it. A client can raise a counter only
-//! by creating and deleting a child for each step.
+//! A counter is the number of children that were ever created. If it is too low, ids and fencing tokens
+//! repeat. If it names an existing child, each sequential create fails, and a failed one does not
+//! advance it. A client can raise a counter only by creating and deleting a child for each step.
 
 use std::collections::BTreeMap;
 
 use clap::{Args, ValueEnum};
 
-use super::node::below;
+use super::node::{Kind, below};
 use super::plan::Step;
 use crate::ToolError;
 use crate::common::millis::WallMs;
@@ -23,8 +24,8 @@ const PARENTS_SHOWN: usize = 20;
 /// The option of the commands that write.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct CounterArgs {
-    /// What to do with the sequence counter of a parent of sequential nodes. By default it is raised
-    /// above their numbers, and the command refuses if that takes more than a million steps in all.
+    /// What to do with a sequence counter that is too low. By default it is raised above the numbers
+    /// that were given out, and the command refuses if that takes more than a million steps in all.
     #[arg(long, value_name = "ACTION", ignore_case = true)]
     counters: Option<Action>,
 }
@@ -33,7 +34,7 @@ pub(crate) struct CounterArgs {
 enum Action {
     /// Raise it, however long that takes.
     Raise,
-    /// Leave it. Sequential creates below that parent may then fail.
+    /// Leave it. Sequential creates below that parent may then repeat a number, or fail.
     Leave,
 }
 
@@ -55,7 +56,10 @@ struct Parent {
     path: String,
     /// After the missing children are created; `None` if the ACL hides it.
     counter: Option<u64>,
+    /// By the names of its children.
     needed: u64,
+    /// The counter of the source.
+    known: u64,
     has_only_times: bool,
 }
 
@@ -77,22 +81,28 @@ impl Counters {
                 parent.has_only_times &= (OLDEST_TIME_S..=self.now_s).contains(&number);
             }
         }
-        if step.has_children && !step.is_ancestor {
+        // Servers remove an emptied container, and its counter with it.
+        let stays = step.has_children || !matches!(step.node.kind, Kind::Container);
+        let known = if stays { step.node.counter } else { 0 };
+        let is_written = !step.is_ancestor || (step.present.is_none() && known > 0);
+        if is_written && (step.has_children || known > 0) {
             let counter = step.present.map_or(Some(0), |present| present.counter);
-            self.open.push(Parent { path: path.clone(), counter, needed: 0, has_only_times: true });
+            let path = path.clone();
+            self.open.push(Parent { path, counter, needed: 0, known, has_only_times: true });
         }
     }
 
     fn close(&mut self, is_complete: impl Fn(&mut Parent) -> bool) {
-        while let Some(Parent { path, counter, needed, has_only_times }) =
+        while let Some(Parent { path, counter, mut needed, known, has_only_times }) =
             self.open.pop_if(&is_complete)
         {
-            let short = counter.filter(|counter| *counter < needed);
-            if short.is_some() && has_only_times {
-                self.with_times.get_or_insert(path);
-                continue;
+            let Some(counter) = counter else { continue };
+            if has_only_times && counter.max(known) < needed {
+                self.with_times.get_or_insert_with(|| path.clone());
+                needed = 0;
             }
-            self.shortfalls.extend(short.map(|counter| (path, needed - counter)));
+            let steps = needed.max(known).saturating_sub(counter);
+            self.shortfalls.extend((steps > 0).then_some((path, steps)));
         }
     }
 
@@ -122,12 +132,11 @@ impl Counters {
         match (self.shortfalls.values().sum::<u64>(), args.counters) {
             (0, _) => Ok((self.shortfalls, None)),
             (_, Some(Action::Leave)) => {
-                let text =
-                    "Warning: sequential creates may fail, because these counters stay too low";
+                let text = "Warning: sequential creates may fail or repeat a number, because these counters stay too low";
                 Ok((Shortfalls::new(), Some(format!("{text}: {list}"))))
             }
             (steps, None) if steps > STEPS_MAX => Err(ToolError::unexpected(format!(
-                "Sequence counters must rise above the numbers of their children: {list}. That takes \
+                "Sequence counters must rise above the numbers that were given out: {list}. That takes \
                  {steps} creates and deletes. Use --counters=leave if nobody creates sequential \
                  nodes there, or else --counters=raise"
             ))),
@@ -137,7 +146,7 @@ impl Counters {
 }
 
 /// The number that a server may have appended to this name.
-fn sequence_number(path: &str) -> Option<u64> {
+pub(super) fn sequence_number(path: &str) -> Option<u64> {
     let digits = path.get(path.len().checked_sub(SEQUENCE_DIGITS)?..)?;
     let number =
         digits.parse::<i32>().ok().filter(|_| digits.bytes().all(|it| it.is_ascii_digit()))?;

@@ -4,10 +4,12 @@
 //! {"format":"zabkeeper-export","version":1,"root":"/app"}
 //! {"path":"/app","data":null,"acl":["world:anyone:cdrwa"]}
 //! {"path":"/app/key","base64":"AP8=","acl":["ip:10.0.0.0/8:r"]}
+//! {"path":"/app/queue","data":null,"acl":["world:anyone:cdrwa"],"counter":500}
 //! {"end":true}
 //! ```
 //!
-//! It has no time, count or checksum, so equal trees give equal files, and people can edit them.
+//! `counter` is the number of the next sequential child. It is there if the children do not tell it.
+//! The file has no time or checksum, so equal trees give equal files, and people can edit them.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -24,6 +26,7 @@ use crate::common::path_utils::validate_path;
 use crate::common::progress::Progress;
 use crate::common::text::order::compare_paths;
 use crate::common::text::text_lines::TextLines;
+use crate::memory_limit;
 use crate::proto::{Acl, perms};
 
 const FORMAT: &str = "zabkeeper-export";
@@ -32,6 +35,8 @@ const VERSION: u64 = 1;
 pub(super) const LAST_LINE: &str = r#"{"end":true}"#;
 /// Far above any usual `jute.maxbuffer`.
 const LINE_BYTES_MAX: usize = 256 << 20;
+/// The fields and ACL entries of a line. Each takes many times its bytes in memory.
+const LINE_VALUES_MAX: usize = 200_000;
 const LETTERS: [(char, i32); 5] = [
     ('c', perms::CREATE),
     ('d', perms::DELETE),
@@ -54,7 +59,11 @@ pub(super) fn node_line(node: &Node) -> String {
         Some((bytes, _)) => ("base64", STANDARD.encode(bytes).into()),
     };
     let acl = Value::from_iter(node.acl.iter().map(entry_text));
-    format!(r#"{{"path":{},"{key}":{data},"acl":{acl}}}"#, json!(node.path))
+    let counter = match node.counter {
+        0 => String::new(),
+        counter => format!(r#","counter":{counter}"#),
+    };
+    format!(r#"{{"path":{},"{key}":{data},"acl":{acl}{counter}}}"#, json!(node.path))
 }
 
 fn entry_text(entry: &Acl) -> String {
@@ -110,9 +119,13 @@ pub(super) struct ExportReader<R> {
 impl<R: Read> ExportReader<R> {
     /// Reads the first line.
     pub(super) fn new(name: &str, input: R) -> Result<Self, ToolError> {
+        let line_bytes_max = usize::try_from(memory_limit::for_text()).unwrap_or(usize::MAX);
         let mut reader = ExportReader {
             name: (if name == "-" { "standard input" } else { name }).to_owned(),
-            lines: TextLines::new(BufReader::with_capacity(64 << 10, input), LINE_BYTES_MAX),
+            lines: TextLines::new(
+                BufReader::with_capacity(64 << 10, input),
+                LINE_BYTES_MAX.min(line_bytes_max),
+            ),
             line_number: 0,
             root: String::new(),
             previous: None,
@@ -177,6 +190,9 @@ impl<R: Read> ExportReader<R> {
             if line.trim().is_empty() {
                 continue;
             }
+            if line.len() > LINE_VALUES_MAX && count_values(&line) > LINE_VALUES_MAX {
+                return Err(format!("the line has more than {LINE_VALUES_MAX} values"));
+            }
             return serde_json::from_str(&line).map(Some).map_err(|error| match error.is_eof() {
                 true => "the line is cut off".to_owned(),
                 false => format!("not a JSON object, at column {}", error.column()),
@@ -201,6 +217,24 @@ impl<R: Read> Iterator for ExportReader<R> {
         self.is_over = !matches!(node, Some(Ok(_)));
         node
     }
+}
+
+/// At least the number of values in a line of JSON.
+fn count_values(line: &str) -> usize {
+    let (mut count, mut is_in_string, mut is_escaped) = (1, false, false);
+    for byte in line.bytes() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = is_in_string,
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'[' | b'{' if !is_in_string => count += 1,
+            _ => {}
+        }
+        if count > LINE_VALUES_MAX {
+            break;
+        }
+    }
+    count
 }
 
 fn take_path(fields: &mut Fields, key: &str) -> Result<String, String> {
@@ -229,10 +263,14 @@ fn parse_node(path: &str, mut fields: Fields) -> Result<Node, String> {
     if is_masked(&acl) {
         return Err("its ACL is masked: no password has the hash x".to_owned());
     }
+    let counter = fields.remove("counter").map_or(Some(0), |it| it.as_u64());
+    let Some(counter) = counter.filter(|counter| i32::try_from(*counter).is_ok()) else {
+        return Err(format!("\"counter\" must be a number from 0 to {}", i32::MAX));
+    };
     if let Some(key) = fields.keys().next() {
         return Err(format!("unknown field \"{}\"", Shown(key)));
     }
-    Ok(Node { path: path.to_owned(), data, acl, kind: Kind::Persistent })
+    Ok(Node { path: path.to_owned(), data, acl, kind: Kind::Persistent, counter })
 }
 
 fn parse_entry(entry: &Value) -> Option<Acl> {

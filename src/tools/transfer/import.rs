@@ -8,16 +8,19 @@ use serde_json::{Value, json};
 
 use super::counters::CounterArgs;
 use super::export_file::{self, ExportReader, WithProgress};
+use super::interim_acl::is_interim;
 use super::node::{Kind, Node, ancestors, below, moved, parse_path};
-use super::pipeline::Pipeline;
+use super::pipeline::{Pipeline, Request};
 use super::plan::Plan;
 use super::report::Report;
 use super::writer::Writer;
 use crate::ToolError;
 use crate::common::os::exit_code::ExitCode;
 use crate::connection::ConnectionArgs;
+use crate::inherited_acl;
 use crate::output::Output;
-use crate::proto::Acl;
+use crate::proto::messages::GetAclResponse;
+use crate::proto::{Acl, Code};
 use crate::tree::quotas::PROC_ZOOKEEPER;
 
 const HELP: &str = "\
@@ -32,7 +35,7 @@ Exit codes: 0 imported, or the dry run found no obstacle; 1 not imported, or onl
 ///
 /// Checks the whole file and the existing nodes before the first write. Deletes nothing, and can be
 /// run again after an interruption. New nodes are persistent, with new versions and times.
-/// Missing nodes above the subtree are created with an open ACL.
+/// Missing nodes above the subtree are created with the ACL of their nearest ancestor.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper import", after_help = HELP)]
 pub(crate) struct ImportArgs {
@@ -75,14 +78,21 @@ fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value),
     let reader = ExportReader::new(&args.file, input)?;
     let top = servers.path(args.to.as_ref().unwrap_or(&reader.root));
     report.out.note(&format!("Target: {servers}"));
-    let pipeline = Pipeline::open(connector, &servers)?;
-    let writer =
-        Writer::check(pipeline, plan(reader, &top), args.overwrite, args.counters, |step, _| {
+    let mut pipeline = Pipeline::open(connector, &servers)?;
+    let above = acl_above(&mut pipeline, &top)
+        .map_err(|error| ToolError::unexpected(format!("{error}. Nothing was written")))?;
+    let writer = Writer::check(
+        pipeline,
+        plan(reader, &top, &above),
+        args.overwrite,
+        args.counters,
+        |step, _| {
             if let Some(action) = step.action().filter(|_| args.dry_run) {
                 report.change(action, &step.node.path);
             }
             Ok(())
-        });
+        },
+    );
     let writer =
         writer.map_err(|error| ToolError::unexpected(format!("{error}. Nothing was written")))?;
     let (outcome, counts) = if args.dry_run {
@@ -90,7 +100,7 @@ fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value),
     } else {
         let mut file = copy.unwrap_or(file);
         file.seek(SeekFrom::Start(start))?;
-        ("Imported", writer.write(plan(ExportReader::new(&args.file, file)?, &top))?)
+        ("Imported", writer.write(plan(ExportReader::new(&args.file, file)?, &top, &above))?)
     };
     let (text, nodes) = counts.summary()?;
     report.out.note(
@@ -102,10 +112,27 @@ fn import(args: &ImportArgs, report: &mut Report<'_>) -> Result<(String, Value),
     ))
 }
 
-fn plan<'a>(reader: ExportReader<impl Read + 'a>, top: &'a str) -> Plan<'a> {
+/// The ACL for the nodes above the subtree that are missing, or that an interrupted run has left
+/// unfinished. It is empty if there are none.
+fn acl_above(pipeline: &mut Pipeline, top: &str) -> Result<Vec<Acl>, ToolError> {
+    let mut first_new = None;
+    for path in ancestors(top) {
+        let reply = pipeline.read(&[Request::get_acl(path)])?.take();
+        let is_unfinished =
+            reply.decode::<GetAclResponse>().is_ok_and(|seen| is_interim(&seen.acl));
+        if is_unfinished || reply.code() == Some(Code::NoNode) {
+            first_new = Some(path);
+            break;
+        }
+    }
+    // Servers refuse an empty ACL, so an ancestor that vanishes meanwhile does not come back open.
+    first_new.map_or(Ok(Vec::new()), |path| inherited_acl::read(pipeline, path))
+}
+
+fn plan<'a>(reader: ExportReader<impl Read + 'a>, top: &'a str, acl: &'a [Acl]) -> Plan<'a> {
     let above = ancestors(top).map(|path| {
-        let (data, acl) = (Some([].into()), Acl::open_unsafe());
-        Ok(Node { path: path.to_owned(), data, acl, kind: Kind::Persistent })
+        let (data, acl) = (Some([].into()), acl.to_vec());
+        Ok(Node { path: path.to_owned(), data, acl, kind: Kind::Persistent, counter: 0 })
     });
     let root = reader.root.clone();
     let nodes = reader.map(move |node| {

@@ -10,7 +10,8 @@ use ipnet::IpNet;
 use super::node::{allows_anyone, is_same_acl};
 use crate::proto::{Acl, perms};
 
-/// At least the length of the two added entries.
+pub(super) const ADDED_ENTRIES: usize = 2;
+/// At least the length of the added entries.
 pub(super) const ADDED_BYTES: usize = 80;
 /// To create children, write large data, compare after an interruption, and set the final ACL.
 const NEEDED: [i32; 4] = [perms::CREATE, perms::WRITE, perms::READ, perms::ADMIN];
@@ -58,6 +59,10 @@ pub(super) fn writer_entry() -> Acl {
 /// Whether everybody may do what the writer has to.
 pub(super) fn is_open(acl: &[Acl]) -> bool {
     NEEDED.iter().all(|permission| allows_anyone(acl, *permission))
+}
+
+pub(super) fn is_interim(acl: &[Acl]) -> bool {
+    acl.iter().any(|entry| &*entry.id.id == MARK)
 }
 
 /// Whether `acl` is an interim ACL that stands for `own`.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::common::path_utils::{PathError, validate_path};
 use crate::jute::{Buffer, Jute};
-use crate::proto::{Acl, perms};
+use crate::proto::{Acl, Stat, perms};
 
 /// A node that belongs to no session.
 pub(crate) struct Node {
@@ -12,6 +12,8 @@ pub(crate) struct Node {
     pub(crate) data: Buffer,
     pub(crate) acl: Vec<Acl>,
     pub(crate) kind: Kind,
+    /// The least number of its next sequential child; 0 if its children tell that.
+    pub(crate) counter: u64,
 }
 
 impl Node {
@@ -31,6 +33,12 @@ pub(crate) enum Kind {
     Persistent,
     Container,
     Ttl { ttl_ms: i64 },
+}
+
+/// The number of a node's next sequential child. The cversion that clients see also counts the deleted
+/// children.
+pub(super) fn counter_of(stat: &Stat) -> u64 {
+    u64::from(stat.cversion.wrapping_add(stat.num_children).cast_unsigned() / 2)
 }
 
 /// The rest of `path` after `top`: empty, or with a leading slash. `None` outside that subtree.

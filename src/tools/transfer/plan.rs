@@ -5,7 +5,7 @@ use std::iter::Peekable;
 use serde_json::{Value, json};
 
 use super::interim_acl::{is_interim_of, is_open};
-use super::node::{Node, allows_anyone, below, is_masked, is_same_acl};
+use super::node::{Node, allows_anyone, below, counter_of, is_masked, is_same_acl};
 use super::pipeline::{LOGIN_ADVICE, Pipeline, Request, found};
 use crate::ToolError;
 use crate::client::Reply;
@@ -86,10 +86,7 @@ impl Step {
             has_other_data: !has_same_length,
             has_other_acl: !is_hidden && !is_same_acl(&acl, &self.node.acl),
             has_children: stat.num_children > 0,
-            // The cversion that clients see also counts the deleted children.
-            counter: Some(u64::from(
-                stat.cversion.wrapping_add(stat.num_children).cast_unsigned() / 2,
-            )),
+            counter: Some(counter_of(&stat)),
             is_empty: stat.data_length == 0,
             is_unfinished,
             is_hidden,
@@ -175,7 +172,7 @@ impl<'a> Plan<'a> {
     ) -> Result<Option<Vec<Step>>, ToolError> {
         let mut steps = self.read_nodes()?;
         let is_closed = |acl: &[Acl]| !is_open(acl) || !allows_anyone(acl, perms::DELETE);
-        if steps.iter().any(|step| is_closed(&step.node.acl)) {
+        if steps.iter().any(|step| !step.node.acl.is_empty() && is_closed(&step.node.acl)) {
             pipeline.ensure_login()?;
         }
         let unknown = Vec::from_iter(steps.iter_mut().filter(|step| !self.is_missing(&step.node)));

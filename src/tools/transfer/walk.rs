@@ -7,7 +7,8 @@
 use std::io::{self, IsTerminal};
 use std::ops::Range;
 
-use super::node::{Kind, Node, child_path, is_masked};
+use super::counters::sequence_number;
+use super::node::{Kind, Node, child_path, counter_of, is_masked};
 use super::pipeline::{LOGIN_ADVICE, Pipeline, Replies, Request, found, refusal};
 use crate::ToolError;
 use crate::common::progress::Progress;
@@ -40,6 +41,8 @@ enum Entry {
 enum Stage {
     Path(String),
     Acl(String, GetAclResponse),
+    /// No child was ever deleted, so the counter is needed only if this last sequential one is left out.
+    LastChild(Node, String),
     Complete(Node),
 }
 
@@ -81,6 +84,10 @@ impl Walk {
                     bytes += stat.num_children.unsigned_abs() as usize * NAME_BYTES;
                     requests.push(Request::get_data(path));
                     requests.extend((stat.num_children > 0).then(|| Request::get_children(path)));
+                }
+                Stage::LastChild(node, child) => {
+                    bytes += node.data_len();
+                    requests.push(Request::get_acl(child));
                 }
                 Stage::Complete(node) => bytes += node.data_len(),
             }
@@ -124,16 +131,32 @@ impl Walk {
                 let content = found(&replies.take(), &path)?;
                 let listing = (stat.num_children > 0).then(|| replies.take());
                 let Some(GetDataResponse { data, .. }) = content else { return Ok(()) };
-                let node = Node { path: path.clone(), data, acl, kind: Kind::Persistent };
-                self.left.push(Entry::Node(Stage::Complete(node)));
+                let mut children = None;
                 if let Some(listing) = listing
                     && found::<()>(&listing, &path)?.is_some()
                 {
-                    let children = Children::sort(&path, listing.body);
-                    let children =
-                        children.map_err(|error| refusal("list", &path, &error.into()))?;
-                    self.left.push(Entry::Children(children));
+                    let sorted = Children::sort(&path, listing.body);
+                    children = Some(sorted.map_err(|error| refusal("list", &path, &error.into()))?);
                 }
+                let counter = counter_of(&stat);
+                // Nobody has created /zookeeper.
+                let present = u64::from(stat.num_children.unsigned_abs())
+                    .saturating_sub(u64::from(path == "/"));
+                let node = Node { path, data, acl, kind: Kind::Persistent, counter };
+                self.left.push(Entry::Node(
+                    match children.as_ref().and_then(Children::last_sequential) {
+                        _ if counter > present => Stage::Complete(node),
+                        Some(child) => Stage::LastChild(node, child),
+                        None => Stage::Complete(Node { counter: 0, ..node }),
+                    },
+                ));
+                self.left.extend(children.map(Entry::Children));
+            }
+            Stage::LastChild(node, _) => {
+                let child = replies.take().decode::<GetAclResponse>();
+                let is_exported = child.is_ok_and(|child| child.stat.ephemeral_owner == 0);
+                let counter = if is_exported { 0 } else { node.counter };
+                self.left.push(Entry::Node(Stage::Complete(Node { counter, ..node })));
             }
             Stage::Complete(_) => self.left.push(Entry::Node(stage)),
         }
@@ -176,6 +199,14 @@ impl Children {
         }
         names.sort_unstable_by_key(|range| name_at(&reply, range));
         Ok(Children { parent: parent.to_owned(), reply, names: names.into_iter() })
+    }
+
+    /// The path of the one with the highest sequence number.
+    fn last_sequential(&self) -> Option<String> {
+        let names = self.names.as_slice().iter().map(|range| name_at(&self.reply, range));
+        let names = names.filter_map(|name| str::from_utf8(name).ok());
+        let (_, name) = names.filter_map(|name| Some((sequence_number(name)?, name))).max()?;
+        Some(child_path(&self.parent, name))
     }
 }
 

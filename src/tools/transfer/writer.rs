@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use zabkeeper_store::auth::ACL_ENTRIES_MAX;
+
 use super::counters::{CounterArgs, Counters, Shortfalls};
-use super::interim_acl::{ADDED_BYTES, Identity, writer_entry};
+use super::interim_acl::{ADDED_BYTES, ADDED_ENTRIES, Identity, writer_entry};
 use super::node::{Kind, Node, allows_anyone, below, child_path};
 use super::pipeline::{HEADER_BYTES, Pipeline, Request, refusal};
 use super::plan::{Counts, Plan, Step};
@@ -56,6 +58,8 @@ impl Writer {
         let (mut wanted_bytes, mut needed_bytes, mut largest) = (0, 0, String::new());
         let (mut counters, mut schemes) =
             (Counters::new(counter_args, crate::common::time::wall_ms()), BTreeSet::new());
+        // The nodes with the longest ACL, without and with room for an interim one.
+        let (mut longest, mut longest_closed) = ((0, String::new()), (0, String::new()));
         while let Some(steps) = plan.next_batch(&mut pipeline)? {
             for step in steps {
                 visit(&step, &mut pipeline)?;
@@ -68,6 +72,12 @@ impl Writer {
                 if step.action().is_some() {
                     for entry in node.acl.iter().filter(|it| schemes.insert(it.id.scheme.clone())) {
                         check_scheme(&mut pipeline, entry, &node.path)?;
+                    }
+                    let is_closed = (step.has_children || node.counter > 0)
+                        && !allows_anyone(&node.acl, perms::CREATE);
+                    let longest = if is_closed { &mut longest_closed } else { &mut longest };
+                    if node.acl.len() > longest.0 {
+                        *longest = (node.acl.len(), node.path.clone());
                     }
                     wanted_bytes = wanted_bytes.max(create_bytes(node)).max(MULTI_BYTES);
                     let bytes = set_data_bytes(node).max(create_bytes(node) - node.data_len());
@@ -98,7 +108,7 @@ impl Writer {
             )));
         };
         let (planned, identity, unfinished) = (plan.counts, None, Vec::new());
-        Ok(Writer {
+        let mut writer = Writer {
             pipeline,
             may_overwrite,
             planned,
@@ -107,7 +117,39 @@ impl Writer {
             unfinished,
             shortfalls,
             uncounted: Vec::new(),
-        })
+        };
+        writer.check_acl_length(longest, 0)?;
+        writer.check_acl_length(longest_closed, ADDED_ENTRIES)?;
+        Ok(writer)
+    }
+
+    /// Fails if the server takes no ACL of so many entries, as ours. Asks as [`Writer::identity`] does.
+    fn check_acl_length(
+        &mut self,
+        (entries, path): (usize, String),
+        added: usize,
+    ) -> Result<(), ToolError> {
+        if entries + added <= ACL_ENTRIES_MAX {
+            return Ok(());
+        }
+        let added = if matches!(self.identity()?, Identity::Super) { 0 } else { added };
+        let count = (entries + added).min(ACL_ENTRIES_MAX + 1);
+        let acl = vec![Acl::new(perms::READ, "world", "anyone"); count];
+        let probe = SetAclRequest { path: CONFIG_NODE.into(), acl, version: -2 };
+        if self.pipeline.read(&[Request::new(OpCode::SetAcl, &probe)])?.take().code()
+            != Some(Code::InvalidAcl)
+        {
+            return Ok(());
+        }
+        let more = match entries > ACL_ENTRIES_MAX {
+            true => String::new(),
+            false => format!(
+                ", and needs {added} more until its children are written, except for the super user"
+            ),
+        };
+        Err(ToolError::unexpected(format!(
+            "The ACL of {path} has {entries} entries{more}. The server takes at most {ACL_ENTRIES_MAX}"
+        )))
     }
 
     /// The second pass, over the same nodes.
@@ -179,7 +221,8 @@ impl Writer {
     /// leaves it. This follows the other children, because an emptied container would be removed.
     fn raise_counter(&mut self, parent: &str) -> Result<(), ToolError> {
         let path = child_path(parent, COUNTER_CHILD);
-        let child = Node { path, data: None, acl: Acl::open_unsafe(), kind: Kind::Persistent };
+        let child =
+            Node { path, data: None, acl: Acl::open_unsafe(), kind: Kind::Persistent, counter: 0 };
         let delete =
             MultiOp::Delete(DeleteRequest { path: child.path.as_str().into(), version: -1 });
         let pair = [create(&child, None, child.acl.clone()), delete];
@@ -206,7 +249,8 @@ impl Writer {
         let mut may = |permission| -> Result<bool, ToolError> {
             Ok(allows_anyone(&node.acl, permission) || self.identity()?.may(&node.acl, permission))
         };
-        let is_final = !has_children || may(perms::CREATE)? && (!deletes || may(perms::DELETE)?);
+        let is_final =
+            !has_children && !deletes || may(perms::CREATE)? && (!deletes || may(perms::DELETE)?);
         if is_final { Ok(node.acl.clone()) } else { self.interim_acl(node) }
     }
 

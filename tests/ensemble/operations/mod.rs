@@ -3,6 +3,7 @@
 pub mod admin;
 mod alerts;
 pub mod audit;
+mod backup_table;
 pub mod bench;
 pub mod changed_files;
 pub mod cleanup_jobs;

@@ -50,12 +50,24 @@ fn notes(arguments: &[&str]) -> String {
 
 #[test]
 fn a_backup_without_any_log_names_the_option_for_the_log_directory() {
-    for (zxids, warns) in [(&[][..], true), (&[1, 2], false)] {
+    for (zxids, fails) in [(&[][..], true), (&[1, 2], false)] {
         let dir = directory(zxids);
         let data = dir.path().to_str().unwrap();
-        let notes = notes(&["backup", "--data-dir", data, "--to", &format!("{data}/backup")]);
-        assert_eq!(notes.contains("--log-dir"), warns, "{notes}");
+        let output = attempt(&["backup", "--data-dir", data, "--to", &format!("{data}/backup")]);
+        let names_it = format!("{output:?}").contains("--log-dir");
+        assert_eq!((!output.status.success(), names_it), (fails, fails), "{output:?}");
     }
+}
+
+/// Whether a partial restore has refused, because transactions may be missing. An option accepts that.
+fn doubts_digests(backup: &str, new: &str) -> bool {
+    let restore = ["restore", "--from", backup, "--subtree", "/a", "--to-data-dir", new];
+    let output = attempt(&restore);
+    if !output.status.success() {
+        assert!(format!("{output:?}").contains("add --allow-wrong-digests"), "{output:?}");
+        notes(&[&restore[..], &["--allow-wrong-digests"]].concat());
+    }
+    !output.status.success()
 }
 
 #[test]
@@ -98,15 +110,13 @@ fn a_backup_from_the_oldest_state_finds_what_a_leader_has_replaced() {
 }
 
 #[test]
-fn a_partial_restore_warns_if_the_end_of_an_epoch_is_missing() {
-    for (zxids, warns) in [([1, 2, 4], true), ([1, 2, 3], false)] {
+fn a_partial_restore_refuses_if_the_end_of_an_epoch_is_missing() {
+    for (zxids, refuses) in [([1, 2, 4], true), ([1, 2, 3], false)] {
         let dir = directory(&zxids);
         let data = dir.path().to_str().unwrap();
         let (backup, new) = (format!("{data}/backup"), format!("{data}/new"));
         notes(&["backup", "--data-dir", data, "--to", &backup]);
-        let notes =
-            notes(&["restore", "--from", &backup, "--subtree", "/a", "--to-data-dir", &new]);
-        assert_eq!(notes.contains("transactions may be missing"), warns, "{notes}");
+        assert_eq!(doubts_digests(&backup, &new), refuses);
     }
 }
 
@@ -121,9 +131,7 @@ fn a_missing_log_is_noticed_if_it_was_written_during_the_snapshot() {
         notes(&["backup", "--data-dir", data, "--to", &backup]);
         let verified = attempt(&["backup", "verify", "--tree", &backup]);
         assert_eq!(verified.status.success(), !is_missing, "{verified:?}");
-        let notes =
-            notes(&["restore", "--from", &backup, "--subtree", "/a", "--to-data-dir", &new]);
-        assert_eq!(notes.contains("transactions may be missing"), is_missing, "{notes}");
+        assert_eq!(doubts_digests(&backup, &new), is_missing);
     }
 }
 

@@ -39,6 +39,13 @@ impl SeededRng {
     }
 }
 
+impl Shipper {
+    /// Whether the last poll has copied everything up to the end of the server's log.
+    fn is_current(&self) -> bool {
+        self.is_at_end && self.unread.is_none()
+    }
+}
+
 fn data() -> &'static Path {
     Path::new("/data")
 }
@@ -303,7 +310,13 @@ impl Backup {
         if may_die && rng.roll(3) == 0 {
             self.disk.fail_all_from(self.disk.calls() + rng.roll(25));
         }
-        match shipper.poll(server.clock_ms.get()) {
+        let now_ms = server.clock_ms.get();
+        let polled = shipper.poll(now_ms);
+        let is_current = shipper.is_current();
+        let noted = |poll| {
+            if is_current { shipper.note(Ok(now_ms), false).map(|()| poll) } else { Ok(poll) }
+        };
+        match polled.and_then(noted) {
             Ok(poll) => {
                 assert!(!poll.notes.concat().contains("older than the files"), "{poll:?}");
                 let end = shipper.history().map(|history| (history.number, history.last()));

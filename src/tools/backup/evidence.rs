@@ -1,0 +1,188 @@
+//! Decides whether a backup has the server's last state. Pure.
+//!
+//! The end of the readable files proves nothing: logs may lie elsewhere, be removed, or have a hole.
+//! So a backup is current only if it has reached what the server has served, or if the files of a
+//! server that does not answer are whole.
+
+use super::manifest::Doubt;
+use crate::proto::Zxid;
+
+/// What the server says.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// All writes that were acknowledged before the question are in the state after `zxid`.
+    Serves { zxid: Zxid, is_member: bool },
+    /// A member runs, and is not known to have a leader. Carries the cause.
+    Unconfirmed(String),
+    /// A member is stopped while others run. Carries their last transaction, if they tell it.
+    Left(Option<Zxid>),
+    /// Nobody answers. `is_member` is `None` without the server's configuration.
+    Silent { is_member: Option<bool> },
+    /// It is an observer that keeps no log, and does not serve.
+    KeepsNoLog,
+}
+
+/// What the files say of the log after the newest snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LogAfterSnapshot {
+    Present,
+    /// There is none, and a mark says that nothing was logged.
+    Awaited,
+    Missing,
+}
+
+/// What a poll has achieved.
+#[derive(Debug, Clone)]
+pub(super) struct Copied {
+    /// The last state that can be restored.
+    pub(super) last: Option<Zxid>,
+    /// The time of the last transaction, in milliseconds since 1970.
+    pub(super) last_ms: Option<i64>,
+    /// Whether that is where the server's log ends, as far as it can be read.
+    pub(super) is_at_end: bool,
+    /// Why the server's files seem to have had more.
+    pub(super) unread: Option<String>,
+    pub(super) log_after_snapshot: LogAfterSnapshot,
+    /// Whether the files have an accepted epoch.
+    pub(super) is_of_member: bool,
+    /// What earlier polls have found.
+    pub(super) doubt: Option<Doubt>,
+}
+
+/// Why the backup counts as current.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Current {
+    /// It has all that was acknowledged before the question.
+    AsAsked,
+    /// It has all files of a member that does not serve, so its time is that of its last transaction.
+    AsStopped,
+}
+
+/// `answer` must be older than the poll. `hint` names a likely cause of a missing log, with its fix.
+pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Current, Doubt> {
+    let doubt = |served, why| Err(Doubt { served, why });
+    match *answer {
+        // The start of an epoch is in no log.
+        Answer::Serves { zxid, .. } if zxid.counter() == 0 && copied.last < Some(zxid) => {
+            check_files(copied, false, hint).map(|()| Current::AsAsked)
+        }
+        Answer::Serves { zxid, .. } if copied.last < Some(zxid) => {
+            let end = copied.last.map_or("has no state".to_owned(), |it| format!("ends with {it}"));
+            let cause =
+                copied.unread.as_ref().map_or(hint.to_owned(), |it| format!("{it}. {REPAIR}"));
+            doubt(
+                Some(zxid),
+                format!("The server has served {zxid}, but the backup {end}. {cause}"),
+            )
+        }
+        Answer::Serves { .. } => check_end(copied).map(|()| Current::AsAsked),
+        Answer::Unconfirmed(ref cause) => doubt(
+            None,
+            format!(
+                "The member may lack later writes of its ensemble: {cause}. `zabkeeper status` shows a \
+                 member that serves"
+            ),
+        ),
+        Answer::Left(Some(zxid)) if copied.last >= Some(zxid) => {
+            check_end(copied).map(|()| Current::AsStopped)
+        }
+        Answer::Left(served) => doubt(
+            served,
+            format!(
+                "The member is stopped, and its ensemble {}. Start it, or back up a member that serves",
+                served
+                    .map_or("runs without it".to_owned(), |zxid| format!("has gone on to {zxid}"))
+            ),
+        ),
+        Answer::KeepsNoLog => doubt(None, hint.to_owned()),
+        Answer::Silent { is_member } => {
+            // An observer without a log leaves the same mark, however much it has served since.
+            let needs_log = is_member.is_none() && copied.is_of_member;
+            check_files(copied, needs_log, hint)?;
+            match &copied.doubt {
+                Some(earlier) if earlier.served > copied.last => Err(earlier.clone()),
+                _ if is_member.unwrap_or(copied.is_of_member) => Ok(Current::AsStopped),
+                _ => Ok(Current::AsAsked),
+            }
+        }
+    }
+}
+
+/// For a job that wants no more than the files have.
+pub(super) fn judge_snapshots(copied: &Copied) -> Result<(), Doubt> {
+    check_end(copied)?;
+    let Some(unread) = &copied.unread else { return Ok(()) };
+    Err(Doubt { served: None, why: format!("{unread}. {REPAIR}") })
+}
+
+const REPAIR: &str = "Let the server write a snapshot, or back up another member. `zabkeeper doctor` examines the files";
+
+fn check_end(copied: &Copied) -> Result<(), Doubt> {
+    let why = match copied.last {
+        None => "The server's files have no snapshot with the log that covers it. Check that dataDir and \
+                 dataLogDir are both named, best with --conf"
+            .to_owned(),
+        Some(last) if !copied.is_at_end => {
+            format!("The server's log does not go on where the backup ends, with {last}. {REPAIR}")
+        }
+        Some(_) => return Ok(()),
+    };
+    Err(Doubt { served: None, why })
+}
+
+fn check_files(copied: &Copied, needs_log: bool, hint: &str) -> Result<(), Doubt> {
+    judge_snapshots(copied)?;
+    match copied.log_after_snapshot {
+        LogAfterSnapshot::Present => Ok(()),
+        LogAfterSnapshot::Awaited if !needs_log => Ok(()),
+        LogAfterSnapshot::Awaited | LogAfterSnapshot::Missing => {
+            let why = format!("No transaction log reaches the newest snapshot. {hint}");
+            Err(Doubt { served: None, why })
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn whole(last: i64) -> Copied {
+        Copied {
+            last: Some(Zxid(last)),
+            last_ms: Some(1),
+            is_at_end: true,
+            unread: None,
+            log_after_snapshot: LogAfterSnapshot::Present,
+            is_of_member: false,
+            doubt: None,
+        }
+    }
+
+    fn verdict(answer: &Answer, copied: &Copied) -> Result<Current, Option<i64>> {
+        judge(answer, copied, "").map_err(|doubt| doubt.served.map(|zxid| zxid.0))
+    }
+
+    #[test]
+    fn what_the_server_has_served_decides() {
+        let serves = |zxid| Answer::Serves { zxid: Zxid(zxid), is_member: true };
+        assert_eq!(verdict(&serves(6), &whole(5)), Err(Some(6)));
+        let torn = Copied { unread: Some("a record is being written".into()), ..whole(6) };
+        assert_eq!(verdict(&serves(6), &torn), Ok(Current::AsAsked));
+        // The backup has transactions that the server has lost.
+        assert_eq!(verdict(&serves(4), &Copied { is_at_end: false, ..whole(6) }), Err(None));
+        assert_eq!(verdict(&serves(1 << 32), &whole(5)), Ok(Current::AsAsked));
+        assert_eq!(verdict(&serves(1 << 32), &torn), Err(None));
+    }
+
+    #[test]
+    fn a_stop_does_not_undo_what_is_known_to_be_missing() {
+        let stopped = Answer::Silent { is_member: Some(false) };
+        let doubted = |served: Option<i64>| Copied {
+            doubt: Some(Doubt { served: served.map(Zxid), why: String::new() }),
+            ..whole(5)
+        };
+        assert_eq!(verdict(&stopped, &doubted(Some(6))), Err(Some(6)));
+        assert_eq!(verdict(&stopped, &doubted(Some(5))), Ok(Current::AsAsked));
+        assert_eq!(verdict(&stopped, &doubted(None)), Ok(Current::AsAsked));
+    }
+}

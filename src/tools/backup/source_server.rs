@@ -1,0 +1,287 @@
+//! Asks the server whose files are copied what it has served. That needs no login.
+//!
+//! Every server answers `srvr`, whatever its whitelist says. But a member that is cut off keeps its role
+//! for `syncLimit` ticks. So a member also has to answer a `sync`, which takes its leader. A server that
+//! demands a login refuses that, and then the new session is the proof: it is a transaction.
+
+use std::io::ErrorKind;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use zabkeeper_net::status::srvr;
+use zabkeeper_net::status::survey::client_address;
+use zabkeeper_net::status::verdict::{Role, Server};
+
+use super::evidence::Answer;
+use super::server_config;
+use crate::client::{ClientError, Endpoint, RawConnection, Security, ZooKeeper};
+use crate::common::config::{Configuration, LearnerType, QuorumServer};
+use crate::common::net::inet_address::InetAddress;
+use crate::common::net::net_utils::HostPort;
+use crate::common::net::wire::Wire;
+use crate::common::verifier::{QuorumVerifier, VerifierOptions};
+use crate::connect_failure;
+use crate::proto::{Code, Zxid};
+
+const SESSION_TIMEOUT_MS: i32 = 30_000;
+/// The pause between questions that cost a transaction, or a warning in the logs of other members.
+const COSTLY_QUESTION_PAUSE: Duration = Duration::from_secs(30);
+
+/// The server of some directories, which may or may not run.
+pub(super) struct SourceServer {
+    data_dir: PathBuf,
+    log_dir: PathBuf,
+    /// That of `--conf`, or the last one that a process was seen with.
+    config: Option<Configuration>,
+    is_config_named: bool,
+    /// The options that replace the address and the TLS of the configuration.
+    address: Option<HostPort>,
+    security: Option<Security>,
+    /// For each answer.
+    timeout: Duration,
+    session: Option<ZooKeeper>,
+    /// When the server has last closed a session because it has no login.
+    refused_at: Option<Instant>,
+    /// The last answer about the other members, and its time.
+    others: Option<(Answer, Instant)>,
+}
+
+impl SourceServer {
+    pub(super) fn new(
+        (data_dir, log_dir): (PathBuf, PathBuf),
+        config: Option<Configuration>,
+        (address, security): (Option<HostPort>, Option<Security>),
+        timeout: Duration,
+    ) -> SourceServer {
+        SourceServer {
+            data_dir,
+            log_dir,
+            is_config_named: config.is_some(),
+            config,
+            address,
+            security,
+            timeout,
+            session: None,
+            refused_at: None,
+            others: None,
+        }
+    }
+
+    /// Whether a backup that follows should leave the server alone for now.
+    pub(super) fn needs_pause(&self) -> bool {
+        self.refused_at.is_some_and(|at| at.elapsed() < COSTLY_QUESTION_PAUSE)
+    }
+
+    /// Forgets what the other members have said.
+    pub(super) fn forget_others(&mut self) {
+        self.others = None;
+    }
+
+    pub(super) fn ask(&mut self) -> Answer {
+        let mut state = self.state();
+        if !self.is_config_named
+            && !state.as_ref().is_some_and(Result::is_ok)
+            && let Some(found) = server_config::of_running_server(&self.data_dir, &self.log_dir)
+        {
+            self.config = Some(found);
+            state = self.state();
+        }
+        let is_member = self.config.as_ref().map(|config| config.quorum.is_some());
+        let cause = match state {
+            Some(Ok((endpoint, server))) => match (server.role, server.zxid) {
+                (Role::Standalone, Some(zxid)) => return Answer::Serves { zxid, is_member: false },
+                (Role::Leader | Role::Follower | Role::Observer, Some(zxid)) => {
+                    self.others = None;
+                    match self.confirm(&endpoint) {
+                        Ok(synced) => {
+                            return Answer::Serves { zxid: zxid.max(synced), is_member: true };
+                        }
+                        Err(error) => {
+                            let cause = connect_failure::cause(&error, false);
+                            return Answer::Unconfirmed(format!("it answers no sync ({cause})"));
+                        }
+                    }
+                }
+                (Role::Looking | Role::ReadOnly, _) => "it has no leader".to_owned(),
+                _ => "its answer to srvr names no known mode".to_owned(),
+            },
+            Some(Err(Failure::Other(cause))) => cause,
+            Some(Err(Failure::Refused)) | None if self.keeps_no_log() => return Answer::KeepsNoLog,
+            Some(Err(Failure::Refused)) if is_member == Some(true) => return self.ask_others(),
+            Some(Err(Failure::Refused)) | None => return Answer::Silent { is_member },
+        };
+        // A standalone server logs each write before it answers, so its files can speak for it.
+        if is_member == Some(false) {
+            Answer::Silent { is_member }
+        } else {
+            Answer::Unconfirmed(cause)
+        }
+    }
+
+    /// The likeliest reason why the log lacks transactions, with its fix.
+    pub(super) fn hint(&self) -> String {
+        const ON_PURPOSE: &str = "To copy only snapshots on purpose, add --allow-missing-log";
+        let is_ours = |dir: &PathBuf| dir.canonicalize().ok() == self.log_dir.canonicalize().ok();
+        match self.config.as_ref().map(|config| &config.server.data_log_dir) {
+            _ if self.keeps_no_log() => format!(
+                "This observer keeps no log, because of syncEnabled=false. Back up another member. {ON_PURPOSE}"
+            ),
+            Some(dir) if !is_ours(dir) => {
+                format!(
+                    "The server's dataLogDir is {}: name it with --log-dir, or use --conf",
+                    dir.display()
+                )
+            }
+            Some(dir) => format!(
+                "Its logs in {} may have been removed, moved or damaged. Put them back, let the server \
+                 write a snapshot, or back up another member. {ON_PURPOSE}",
+                dir.display()
+            ),
+            None => format!(
+                "If the server has a dataLogDir, name it with --log-dir, or use --conf. {ON_PURPOSE}"
+            ),
+        }
+    }
+
+    fn keeps_no_log(&self) -> bool {
+        let quorum = self.config.as_ref().and_then(|config| config.quorum.as_ref());
+        quorum.is_some_and(|it| it.learner_type == LearnerType::Observer && !it.sync_enabled)
+    }
+
+    /// The answer to `srvr`; `None` if no address is known.
+    fn state(&self) -> Option<Result<(Endpoint, Server), Failure>> {
+        let ask = |endpoint: Endpoint, has_tls| match self.srvr(&endpoint) {
+            Ok(server) => Ok((endpoint, server)),
+            Err(ClientError::Io(error)) if error.kind() == ErrorKind::ConnectionRefused => {
+                Err(Failure::Refused)
+            }
+            Err(error) => Err(Failure::of(&connect_failure::cause(&error, has_tls), has_tls)),
+        };
+        Some(self.endpoint()?.and_then(|(endpoint, has_tls)| ask(endpoint, has_tls)))
+    }
+
+    /// Also returns whether it has TLS.
+    fn endpoint(&self) -> Option<Result<(Endpoint, bool), Failure>> {
+        let with = |endpoint: Endpoint, security: Option<&Security>| match security {
+            Some(security) => (endpoint.with(security), true),
+            None => (endpoint, false),
+        };
+        if let Some(HostPort { host, port, .. }) = &self.address {
+            let endpoint = connect_failure::resolve(host, *port);
+            let endpoint = endpoint.map_err(|error| Failure::of(&error.to_string(), false));
+            return Some(endpoint.map(|it| with(it, self.security.as_ref())));
+        }
+        let config = &self.config.as_ref()?.server;
+        let local = |port: Option<u16>, address: Option<InetAddress>| {
+            let port = port.filter(|port| *port != 0)?;
+            let named = address.map(|it| it.with_port(port));
+            let named = named.filter(|it| !it.ip().is_unspecified());
+            Some(Endpoint::new("localhost", named.unwrap_or((Ipv4Addr::LOCALHOST, port).into())))
+        };
+        let ports = &config.listeners;
+        let plain = local(ports.client_port, ports.client_port_address);
+        let secure = local(ports.secure_client_port, ports.secure_client_port_address);
+        Some(match (plain, secure, &self.security) {
+            (_, Some(secure), Some(security)) => Ok(with(secure, Some(security))),
+            (Some(plain), _, security) => Ok(with(plain, security.as_ref())),
+            (None, secure, _) => {
+                let secure = secure?;
+                // The server's own keys. No certificate has to name the address of its own machine.
+                let mut settings = config.tls.clone();
+                settings.hostname_verification = false;
+                let security = Security::tls(&settings);
+                let security = security.map_err(|error| Failure::of(&error.to_string(), true));
+                security.map(|it| with(secure, Some(&it)))
+            }
+        })
+    }
+
+    fn srvr(&self, endpoint: &Endpoint) -> Result<Server, ClientError> {
+        let connection = RawConnection::connect(endpoint, self.timeout)?;
+        Ok(srvr::ask(connection.wire(), "", self.timeout)?)
+    }
+
+    /// Returns a transaction that is at least as new as all that the leader has committed.
+    fn confirm(&mut self, endpoint: &Endpoint) -> Result<Zxid, ClientError> {
+        if let Some(mut session) = self.session.take()
+            && session.sync("/").is_ok()
+        {
+            return Ok(self.session.insert(session).last_zxid());
+        }
+        self.refused_at = None;
+        let mut session = ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, self.timeout)?;
+        match session.sync("/") {
+            Ok(_) => Ok(self.session.insert(session).last_zxid()),
+            Err(ClientError::Code(Code::SessionClosedRequireSaslAuth)) => {
+                self.refused_at = Some(Instant::now());
+                Ok(self.srvr(endpoint)?.zxid.unwrap_or(Zxid::NONE))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// For a stopped member.
+    fn ask_others(&mut self) -> Answer {
+        self.others.take_if(|(_, at)| at.elapsed() >= COSTLY_QUESTION_PAUSE);
+        if let Some((answer, _)) = &self.others {
+            return answer.clone();
+        }
+        let answer = self.find_others().unwrap_or(Answer::Silent { is_member: Some(true) });
+        self.others.insert((answer, Instant::now())).0.clone()
+    }
+
+    /// `None` if no quorum of them seems to run.
+    fn find_others(&self) -> Option<Answer> {
+        let quorum = self.config.as_ref()?.quorum.as_ref()?;
+        let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
+        let members = QuorumVerifier::parse(&quorum.members, &options).ok()?;
+        let mut running = Vec::new();
+        for member in members.voting_members().values().filter(|it| it.id != quorum.server_id) {
+            let Some(address) = client_address(member, false) else {
+                running.extend(self.has_election_port(member).then_some(member.id));
+                continue;
+            };
+            let endpoint = connect_failure::resolve(&address.host, address.port);
+            match endpoint.and_then(|endpoint| self.srvr(&endpoint)) {
+                Ok(Server { role, zxid: Some(zxid), .. })
+                    if role.serves() && zxid.counter() > 0 =>
+                {
+                    return Some(Answer::Left(Some(zxid)));
+                }
+                Ok(server) if !server.role.serves() => {}
+                // Its port for clients may be closed to this machine.
+                _ => running.extend(self.has_election_port(member).then_some(member.id)),
+            }
+        }
+        members.contains_quorum(&running).then_some(Answer::Left(None))
+    }
+
+    fn has_election_port(&self, member: &QuorumServer) -> bool {
+        let addresses = member.election_addr.all_addresses().iter();
+        let mut addresses = addresses.filter_map(|address| address.resolve().ok());
+        addresses.any(|address| Wire::connect(&address, self.timeout).is_ok())
+    }
+}
+
+impl Drop for SourceServer {
+    fn drop(&mut self) {
+        if let Some(session) = self.session.take() {
+            let _ = session.close(); // Otherwise it expires.
+        }
+    }
+}
+
+/// Why there is no answer.
+enum Failure {
+    /// Nothing listens there.
+    Refused,
+    Other(String),
+}
+
+impl Failure {
+    fn of(cause: &str, has_tls: bool) -> Failure {
+        let fix = if has_tls { ". --server, --ca and --cert name another way to it" } else { "" };
+        Failure::Other(format!("it does not answer ({cause}){fix}"))
+    }
+}
