@@ -2,7 +2,14 @@
 # Runs an ensemble on this machine: `zabkeeper cluster`. See --help.
 # In a source tree, --install first gets a JRE and Java's ZooKeeper.
 
-case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
+  case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+elif [ "${BASH_SOURCE[1]:-}" != "${BASH_SOURCE[0]}" ]; then
+  # Sourced, it runs in a subshell, so that the caller goes on.
+  # shellcheck disable=SC1090 # This file.
+  (set +eu && . "${BASH_SOURCE[0]}" "$@")
+  return
+fi
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh" || exit 2

@@ -6,7 +6,14 @@
 # the server looks for it; a directory that cannot be made ends the script; --help has an example,
 # and ends with code 0.
 
-case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
+  case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+elif [ "${BASH_SOURCE[1]:-}" != "${BASH_SOURCE[0]}" ]; then
+  # Sourced, it runs in a subshell, so that the caller goes on.
+  # shellcheck disable=SC1090 # This file.
+  (set +eu && . "${BASH_SOURCE[0]}" "$@")
+  return
+fi
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh" || exit 2
@@ -31,7 +38,8 @@ usage() {
 # stays: it may be a mount point, with permissions of its own.
 make_empty() { # DIRECTORY
   rm -rf "$1/myid" "$1/version-2" "$1/initialize" 2>/dev/null
-  mkdir -p "$1/version-2" || exit 1
+  # As the server would make it: ACLs do not protect the files.
+  mkdir -p "$1" && (umask o= && mkdir -p "$1/version-2") || exit 1
 }
 
 initialize() {

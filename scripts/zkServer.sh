@@ -12,11 +12,19 @@
 # - A pid file counts only if its process is a server, so "stop" signals no other program.
 # - "start" appends to the log, which Java's empties. The server limits its size.
 # - Called with sh, it starts again with bash. It ends with code 2 if zkEnv.sh fails.
+# - Where systemd is still mounting a disk of the server, its "start-foreground" waits.
 # - "--help" explains the commands.
 # - "check-config" shows the settings that a start would have, and what is wrong with them.
 # - "rehearse" tries the migration from Java with these settings.
 
-case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
+  case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
+elif [[ "${BASH_SOURCE[1]:-}" != "${BASH_SOURCE[0]}" && " $* " != *" start-foreground "* ]]; then
+  # Sourced, it runs in a subshell, so that the caller goes on. Java's start-foreground replaces it.
+  # shellcheck disable=SC1090 # This file.
+  (set +eu && . "${BASH_SOURCE[0]}" "$@")
+  return
+fi
 all_arguments=" $*" # zkEnv.sh takes "--config" and the next one away.
 ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
@@ -120,15 +128,15 @@ choose_pid_file() {
 
 SERVER_JVMFLAGS="${SERVER_JVMFLAGS:-}" JVMFLAGS="${JVMFLAGS:-}"
 
-describe_jmx() {
-  case "${JMXDISABLE:-false}" in
-    false)
-      if [ -n "${JMXPORT:-}" ]; then
-        echo "JMXPORT is set, but this server has no JMX: see the four letter words." >&2
-      fi
-      ;;
-    *) echo "JMX disabled by user request" >&2 ;;
-  esac
+# Scripts find the server by this word, and take the last argument for its configuration.
+main_class=org.apache.zookeeper.server.quorum.QuorumPeerMain
+
+read_flags_of_zoomain() {
+  local word words
+  read -r -d '' -a words <<<"$ZOOMAIN"
+  for word in ${words[@]+"${words[@]}"}; do
+    case "$word" in [-@]*) server_flags+=("$word") ;; esac
+  done
 }
 
 # One limit of the machine, when it allows fewer connections than the goal.
@@ -274,12 +282,12 @@ do_start() {
     echo "This user cannot write the log there. ZOO_LOG_DIR names another directory." >&2
     exit 1
   fi
-  case "${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-} $SERVER_JVMFLAGS $JVMFLAGS" in
+  case "${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-} $SERVER_JVMFLAGS $JVMFLAGS $ZOOMAIN" in
     *-Dzookeeper.log.maxfilesize=*) ;;
     *) server_flags+=("-Dzookeeper.log.maxfilesize=256MB") ;; # As in Java's logback.xml.
   esac
   # Appending keeps the reason of a crash, and leaves no hole when a program copies and cuts the file.
-  nohup "$ZABKEEPER_BIN" server "$ZOOCFG" "${server_flags[@]}" \
+  nohup "$ZABKEEPER_BIN" server "${server_flags[@]}" "$main_class" "$ZOOCFG" \
     >>"$_ZOO_DAEMON_OUT" 2>&1 </dev/null &
   pid=$!
   if ! echo -n "$pid" >"$ZOOPIDFILE"; then
@@ -301,10 +309,10 @@ do_start_foreground() {
   warn_about_limits
   warn_about_service_flags
   if [ -n "${ZOO_NOEXEC:-}" ]; then
-    "$ZABKEEPER_BIN" server "$ZOOCFG" "${server_flags[@]}"
+    "$ZABKEEPER_BIN" server "${server_flags[@]}" "$main_class" "$ZOOCFG"
     exit $?
   fi
-  exec "$ZABKEEPER_BIN" server "$ZOOCFG" "${server_flags[@]}"
+  exec "$ZABKEEPER_BIN" server "${server_flags[@]}" "$main_class" "$ZOOCFG"
 }
 
 do_stop() {
@@ -349,7 +357,7 @@ do_print_cmd() {
   [ "${#server_flags[@]}" -eq 0 ] || flags="$(printf ' "%s"' "${server_flags[@]}")"
   [ -z "$SERVER_JVMFLAGS" ] || environment="SERVER_JVMFLAGS=$(printf %q "$SERVER_JVMFLAGS") "
   [ -z "$JVMFLAGS" ] || environment="${environment}JVMFLAGS=$(printf %q "$JVMFLAGS") "
-  echo "$environment\"${ZABKEEPER_BIN:-$ZOOKEEPER_PREFIX/target/release/zabkeeper}\" server \"$ZOOCFG\"$flags > \"$_ZOO_DAEMON_OUT\" 2>&1 < /dev/null"
+  echo "$environment\"${ZABKEEPER_BIN:-$ZOOKEEPER_PREFIX/target/release/zabkeeper}\" server$flags $main_class \"$ZOOCFG\" > \"$_ZOO_DAEMON_OUT\" 2>&1 < /dev/null"
 }
 
 # The client address and port of this server's own server.N line, as "[host:]port".
@@ -462,7 +470,7 @@ do_status() {
 
 # The server writes its audit log there.
 name_log_directory() {
-  case "$SERVER_JVMFLAGS $JVMFLAGS" in
+  case "$SERVER_JVMFLAGS $JVMFLAGS $ZOOMAIN" in
     *-Dzookeeper.log.dir=*) ;;
     *) server_flags+=("-Dzookeeper.log.dir=$ZOO_LOG_DIR") ;;
   esac
@@ -475,6 +483,7 @@ log_of_start() { # USER
 # Gives a check the settings of "start", and names the files that it would write.
 prepare_check_of_script() { # CONFIG USER
   choose_config "$1"
+  read_flags_of_zoomain
   if [ -n "${ZOO_DATADIR_AUTOCREATE_DISABLE:-}" ]; then
     server_flags+=("-Dzookeeper.datadir.autocreate=false")
   fi
@@ -491,9 +500,14 @@ prepare_check_of_service() { # CONFIG
   ZOOCFG=/etc/zookeeper/conf/zoo.cfg
   ZOO_LOG_DIR=/var/log/zookeeper
   ZOO_LOG4J_PROP=INFO
+  local USER=zookeeper
   set +u
   # shellcheck source=scripts/zkServiceEnv.sh
   . "$ZOOBINDIR/zkServiceEnv.sh" || exit 2
+  if [ "$USER" != zookeeper ] && ! grep -qsxF "User=$USER" /etc/systemd/system/zookeeper.service.d/*.conf; then
+    refuse "Debian's init script obeys USER=$USER, and the unit does not. Run \"systemctl edit zookeeper\"," \
+      "and set User=$USER and Group= under [Service]"
+  fi
   choose_config "$1"
   export JVMFLAGS="$JVMFLAGS -Dzookeeper.root.logger=$ZOO_LOG4J_PROP $JAVA_OPTS"
   export ZABKEEPER_SERVICE_FILE=/etc/default/zookeeper
@@ -568,11 +582,27 @@ case "$command" in
     ;;
 esac
 
-describe_jmx
+case "${ZOOMAIN:-}" in
+  *-D*) echo "Warning: as Java's script does, this one replaces ZOOMAIN. Put its flags into SERVER_JVMFLAGS." >&2 ;;
+esac
+# Laid out as in Java's script, because tutorials add a line with flags for ZOOMAIN after this block.
+if [ "${JMXDISABLE:-false}" = false ]; then
+  [ -z "${JMXPORT:-}" ] || echo "JMXPORT is set, but this server has no JMX: see the four letter words." >&2
+  ZOOMAIN="$main_class"
+else
+  echo "JMX disabled by user request" >&2
+  ZOOMAIN="$main_class"
+fi
+
 if [ "$command" = check-config ] || [ "$command" = rehearse ]; then
   do_check "${@:2}"
 fi
 choose_config "${2:-}"
+read_flags_of_zoomain
+if [ "$command" = start-foreground ] && [ -n "${NOTIFY_SOCKET:-}" ]; then
+  read -r -d '' -a flags <<<"-Dzookeeper.log.dir=$ZOO_LOG_DIR $SERVER_JVMFLAGS $JVMFLAGS $ZOOMAIN"
+  "$ZOOBINDIR/zkAwaitMounts.sh" "$ZOOCFG" "${flags[@]}"
+fi
 check_data_directories
 
 case "$command" in

@@ -30,3 +30,9 @@ for file in /etc/zookeeper/conf/environment /etc/default/zookeeper; do
   eval "$settings"
   set +a
 done
+
+# Debian's init script puts ZOOMAIN after JAVA_OPTS, so flags before the name of the class count too.
+set -f # "4lw.commands.whitelist=*" is no pattern for files, here and in the caller.
+for word in ${ZOOMAIN:-}; do
+  case "$word" in [-@]*) JAVA_OPTS="${JAVA_OPTS:-} $word" ;; esac
+done

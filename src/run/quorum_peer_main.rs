@@ -33,6 +33,9 @@ use crate::quorum::membership::CurrentMembership;
 use crate::quorum::storage::quorum_database::is_lost_tail_fatal;
 use crate::server::report::environment;
 
+/// An argument without effect. The start scripts pass it, because operators' scripts look for it.
+const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+
 /// The syntax and its errors are Java's, so clap has no part in them.
 const HELP: &str = "\
 Runs a server in the foreground: a member of an ensemble if CONF lists one, else a standalone server.
@@ -54,7 +57,7 @@ Options:
                 when it serves. Ends and removes its data when its standard input closes
   -h, --help    Print help
 With -javaagent for jmx_exporter or Jolokia, it serves that agent's port. Other flags count as
-flags for a JVM, and are ignored.
+flags for a JVM, and are ignored. So is the name of Java's main class.
 
 Examples:
   zabkeeper server conf/zoo.cfg
@@ -146,7 +149,8 @@ fn parse_config(args: Vec<String>) -> Result<(Invocation, Mode), ExitCode> {
     };
     refuse_huge_pages();
     let system = &line.system;
-    let args: Vec<_> = line.arguments.iter().filter(|arg| !arg.starts_with('-')).cloned().collect();
+    let counts = |arg: &&String| !arg.starts_with('-') && *arg != MAIN_CLASS;
+    let args: Vec<_> = line.arguments.iter().filter(counts).cloned().collect();
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     // The file may choose the format of the log, so it is read before the first line.

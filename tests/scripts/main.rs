@@ -7,6 +7,7 @@
 
 mod anywhere;
 mod applications;
+mod around;
 mod benchmarks;
 mod check_release;
 mod cluster;
@@ -48,7 +49,7 @@ print $out join "\n", (map { $ENV{$_} // "unset" } "SERVER_JVMFLAGS", "JVMFLAGS"
 close $out;
 $SIG{TERM} = sub { exit 0 };
 $SIG{HUP} = $SIG{PIPE} = "IGNORE";
-open my $config, "<", (grep { !/^-D/ } @ARGV)[1] or die $!;
+open my $config, "<", $ARGV[-1] or die $!;
 my ($port) = map { /^clientPort=\s*(\d+)/ } <$config>;
 my $listener = IO::Socket::INET->new(
     LocalAddr => "127.0.0.1", LocalPort => $port // 0, ReuseAddr => 1, Listen => 128) or die $!;
@@ -194,13 +195,16 @@ impl Operator {
         }
     }
 
-    /// Without the directory of the logs and the size of the file that `start` makes. These are the last
-    /// ones.
+    /// Without the directory of the logs, the size of the file that `start` makes, and Java's class. These
+    /// stand before the last one.
     fn arguments_of_server(&self) -> Vec<String> {
         let mut arguments = self.lines_of_server().split_off(2);
+        let config = arguments.pop().unwrap();
+        assert_eq!(arguments.pop().unwrap(), "org.apache.zookeeper.server.quorum.QuorumPeerMain");
         arguments.pop_if(|last| last == "-Dzookeeper.log.maxfilesize=256MB");
         let log_dir = format!("-Dzookeeper.log.dir={}", self.path("logs").display());
         assert_eq!(arguments.pop(), Some(log_dir));
+        arguments.push(config);
         arguments
     }
 
@@ -416,11 +420,11 @@ fn the_command_is_printed_so_that_a_shell_can_run_it() {
     let mut operator = Operator::new();
     operator.set("JVMFLAGS", "-Xmx1g -Dzookeeper.a=2");
     let expected = format!(
-        "JVMFLAGS=-Xmx1g\\ -Dzookeeper.a=2 \"{}\" server \"{}\" \
-         \"-Dzookeeper.log.dir={}\" > \"{}\" 2>&1 < /dev/null\n",
+        "JVMFLAGS=-Xmx1g\\ -Dzookeeper.a=2 \"{}\" server \"-Dzookeeper.log.dir={}\" \
+         org.apache.zookeeper.server.quorum.QuorumPeerMain \"{}\" > \"{}\" 2>&1 < /dev/null\n",
         operator.binary.display(),
-        operator.path("conf/zoo.cfg").display(),
         operator.path("logs").display(),
+        operator.path("conf/zoo.cfg").display(),
         operator.path("logs/zookeeper-operator-server-host.out").display(),
     );
     operator.expect(&["print-cmd"], 0, &expected);
@@ -438,7 +442,7 @@ fn flags_of_the_environment_and_of_java_env_reach_the_server() {
     operator.set("ZOO_DATADIR_AUTOCREATE_DISABLE", "1");
     fs::create_dir_all(operator.path("data/version-2")).unwrap();
     operator.expect(&["start"], 0, "Starting zookeeper ... STARTED\n");
-    assert_eq!(operator.arguments_of_server()[2..], ["-Dzookeeper.datadir.autocreate=false"]);
+    assert_eq!(operator.arguments_of_server()[1], "-Dzookeeper.datadir.autocreate=false");
     assert_eq!(operator.flags_of_server(), ["-Xmx64m -Dzookeeper.a=1", "-Dzookeeper.b=2"]);
     operator.expect(&["stop"], 0, "Stopping zookeeper ... STOPPED\n");
 }

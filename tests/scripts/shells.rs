@@ -26,7 +26,7 @@ until "$1" link status; do sleep 0.1; done
 const NO_INIT: &str = "exit(system(@ARGV) != 0)";
 
 /// Runs `lines` with the operator's environment, after the words of `wrapper`.
-fn run(operator: &Operator, wrapper: &[&str], lines: &str, shell: &str) -> Outcome {
+pub fn run(operator: &Operator, wrapper: &[&str], lines: &str, shell: &str) -> Outcome {
     let settings = operator.command();
     let mut command = Command::new("timeout");
     command
