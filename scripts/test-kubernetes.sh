@@ -31,6 +31,9 @@
 # the script. The exit code is 0 if all steps have passed, 1 if one has failed, and 2 without a verdict.
 # A failed run keeps its directory, with the logs.
 #
+# The step systemd has Debian's Java service as its control. ZABKEEPER_CASES, a pattern such as
+# "debian memory", chooses among its cases.
+#
 # Environment: ZABKEEPER names the binary; without it a release build is made. ZOOKEEPER_HOME and
 # CARGO_TARGET_DIR as for scripts/test.sh. Tools and images are kept in target/containers.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".

@@ -8,9 +8,19 @@ JAVA_OPTS=
 # shellcheck source=scripts/zkServiceEnv.sh
 . /usr/share/zookeeper/bin/zkServiceEnv.sh
 
-set -f # "4lw.commands.whitelist=*" is no pattern for files.
-# The log is opened as the server's user. systemd would do it as root, and follow a link that the server has
-# put there.
 # shellcheck disable=SC2086 # Word splitting is intended.
-exec /usr/bin/zabkeeper server "$ZOOCFG" "-Dzookeeper.log.dir=$ZOO_LOG_DIR" \
-  "-Dzookeeper.root.logger=$ZOO_LOG4J_PROP" $unit_options $JAVA_OPTS >>"$ZOO_LOG_DIR/zookeeper.log"
+set -- "-Dzookeeper.log.dir=$ZOO_LOG_DIR" "-Dzookeeper.root.logger=$ZOO_LOG4J_PROP" $unit_options $JAVA_OPTS
+/usr/share/zookeeper/bin/zkAwaitMounts.sh "$ZOOCFG" "$@"
+
+# The log is opened as the server's user. systemd would do it as root, and follow a link that the server has
+# put there. Java's server runs without a log too.
+log="$ZOO_LOG_DIR/zookeeper.log"
+if mkdir -p "$ZOO_LOG_DIR" && true >>"$log"; then
+  exec >>"$log"
+else
+  echo "zookeeper.service: the user $(id -un) cannot write $log, so the log goes to the journal" >&2
+fi
+
+# Where Debian's init script keeps it, and monitors look for it.
+[ ! -w /run/zookeeper ] || (umask 022 && echo $$ >/run/zookeeper/zookeeper.pid)
+exec /usr/bin/zabkeeper server "$@" org.apache.zookeeper.server.quorum.QuorumPeerMain "$ZOOCFG"

@@ -22,7 +22,10 @@ FROM localhost/confluent AS java-confluent
 COPY --from=jre /java /java
 COPY java-server.sh /zabkeeper/bin/zkServer.sh
 
+# With Debian's own Java service, which is the control.
 FROM debian:bookworm-slim AS systemd
-RUN apt-get update && apt-get install -y --no-install-recommends adduser libssl3 systemd
+RUN apt-get update && apt-get install -y --no-install-recommends adduser dbus libssl3 procps systemd zookeeperd \
+    && rm -f /usr/sbin/policy-rc.d
 COPY *.deb /packages/
+COPY zabkeeper /opt/zabkeeper
 CMD ["/lib/systemd/systemd"]

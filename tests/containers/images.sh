@@ -25,9 +25,11 @@ build() { buildah build --layers --pull-never --isolation chroot "$@"; }
 
 build_images() { # STEP...
   local stage context=$WORK/context products=(zabkeeper) helpers=(pause)
-  if [[ $* =~ images|systemd|migration ]]; then
-    products+=(bitnami confluent pravega) helpers+=(jre java java-bitnami java-confluent systemd)
+  [[ $* != systemd ]] || products=() helpers=()
+  if [[ $* =~ images|migration ]]; then
+    products+=(bitnami confluent pravega) helpers+=(jre java java-bitnami java-confluent)
   fi
+  [[ ! $* =~ systemd ]] || helpers+=(systemd)
   mount -t tmpfs tmpfs /run
   # Podman keeps a cache there.
   mount -t tmpfs tmpfs /var/lib

@@ -16,11 +16,9 @@ fn run(steps: &str) -> Outcome {
     Outcome::from(command.output().unwrap())
 }
 
-fn passes(steps: &str, missing: &str, requirement: &str) {
+/// A missing tool is a failure.
+fn passes(steps: &str) {
     let outcome = run(steps);
-    if outcome.code == 2 && outcome.stderr.trim_end().ends_with(missing) {
-        return crate::skip::skip_unless_required(requirement, &outcome.stderr);
-    }
     let has_passed = steps.split(' ').all(|it| outcome.stdout.contains(&format!("PASSED  {it}\n")));
     assert!(outcome.code == 0 && has_passed, "{}{}", outcome.stdout, outcome.stderr);
 }
@@ -28,13 +26,13 @@ fn passes(steps: &str, missing: &str, requirement: &str) {
 #[test]
 #[ignore = "needs Helm: scripts/test.sh --all"]
 fn the_chart_passes_helm_lint() {
-    passes("lint", "no Helm", "HELM");
+    passes("lint");
 }
 
 #[test]
 #[ignore = "needs podman: scripts/test.sh --all"]
 fn the_images_and_the_service_run_in_containers() {
-    passes("images systemd", "no podman", "PODMAN");
+    passes("images systemd");
 }
 
 #[test]

@@ -9,9 +9,6 @@ use super::finding::{Finding, error, not_checked};
 use crate::common::config::ServerConfig;
 use crate::common::text::shell::quote;
 
-/// The top directories in which `ProtectSystem` and `ProtectHome` let Debian's service write nothing.
-const PROTECTED: [&str; 5] = ["home", "root", "usr", "boot", "etc"];
-
 /// The file that the start's standard output goes to.
 pub(super) fn log_file() -> Option<PathBuf> {
     std::env::var_os("ZABKEEPER_LOG_FILE").map(PathBuf::from)
@@ -45,9 +42,6 @@ pub(super) fn check(
         findings.push(not_checked(
             "a start by zkServer.sh, which reads other files than Debian's service: add --start script",
         ));
-        let dirs = files.iter().filter_map(|(_, file)| file.as_ref()?.parent());
-        findings
-            .extend(dirs.chain([&*server.data_dir, &server.data_log_dir]).filter_map(protected));
     }
     findings
 }
@@ -68,15 +62,4 @@ fn obstacle(file: &Path) -> Option<PathBuf> {
         false => existing.is_dir() && access(existing, Access::WRITE_OK | Access::EXEC_OK).is_ok(),
     };
     (!is_usable).then(|| existing.to_owned())
-}
-
-fn protected(dir: &Path) -> Option<Finding> {
-    let dir = dir.canonicalize().ok().filter(|dir| !dir.starts_with("/etc/zookeeper"))?;
-    PROTECTED.iter().find(|top| dir.starts_with(Path::new("/").join(top)))?;
-    let text = format!(
-        "the service may not write {0}. With `systemctl edit zookeeper`, set ProtectHome=no and \
-         ReadWritePaths={0}",
-        dir.display()
-    );
-    Some(error(text).named("ReadWritePaths"))
 }
