@@ -60,12 +60,29 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           runbook_url: docs/RUNBOOK.md#member-down
       - alert: ZooKeeperNotServing
-        expr: up{job=~"zookeeper.*"} == 1 unless on (job, instance) znode_count
+        # A Java member lacks the gauge for readiness, and lacks znode_count while it has no role.
+        expr: >-
+          up{job=~"zookeeper.*"} == 1 unless on (job, instance)
+          (znode_count unless on (job, instance) readiness_check_failed{key!~"prepare|log|apply"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has no leader"
+          summary: "{{ $labels.instance }} has no leader, or does not serve for another reason"
           runbook_url: docs/RUNBOOK.md#not-serving
+      - alert: ZooKeeperStuck
+        # The server has waited for 30 seconds already.
+        expr: readiness_check_failed{key=~"prepare|log|apply"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is stuck in the stage {{ $labels.key }}, as on a disk that hangs"
+          runbook_url: docs/RUNBOOK.md#stuck
+      - alert: ZooKeeperFrequentRestarts
+        # With a full disk, a supervisor may restart a server so fast that it is never down for a minute.
+        expr: changes(process_start_time_seconds{job=~"zookeeper.*"}[15m]) > 3
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} ends and starts again and again"
+          runbook_url: docs/RUNBOOK.md#frequent-restarts
       - alert: ZooKeeperFrequentElections
         expr: increase(looking_count[15m]) > 3.5
         labels: {severity: warning}
@@ -84,6 +101,15 @@ groups:
         annotations:
           summary: "Somebody has removed data files of {{ $labels.instance }}"
           runbook_url: docs/RUNBOOK.md#files-removed
+      - alert: ZooKeeperSequenceNearEnd
+        # The second line is for a server that has counted before its first scrape.
+        expr: >-
+          increase(sequence_numbers_near_end[1d]) > 0
+          or sequence_numbers_near_end > 0 unless sequence_numbers_near_end offset 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "A znode on {{ $labels.instance }} has used three quarters of its sequence numbers"
+          runbook_url: docs/RUNBOOK.md#sequence-near-end
       - alert: ZooKeeperManyOpenFiles
         expr: open_file_descriptor_count / max_file_descriptor_count >= 0.8
         for: 5m

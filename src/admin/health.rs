@@ -99,6 +99,12 @@ impl Health {
     pub fn new(process: &ProcessView) -> Health {
         ProcessFacts::new(process).health()
     }
+
+    /// The names of the checks of `/readyz`, each with whether it fails.
+    pub fn readiness(process: &ProcessView) -> Vec<(&'static str, bool)> {
+        let checks = ProcessFacts::new(process).checks(Probe::Ready, false);
+        checks.into_iter().map(|check| (check.name, check.result.is_err())).collect()
+    }
 }
 
 /// One condition: a note about it, or why it is not met.

@@ -8,6 +8,7 @@ mod metrics_page;
 mod quorum_peer;
 pub mod quorum_peer_main;
 mod quorum_roles;
+mod readiness_gauge;
 mod reload;
 mod server_process;
 mod service;

@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use super::admin::Admin;
 use super::certificate_gauge;
 use super::metrics_page;
+use super::readiness_gauge;
 use super::reload::Reloader;
 use super::service_manager::ServiceManager;
 use super::start_failure::{StartFailure, auth_failure, tls_failure, unexpected};
@@ -153,6 +154,7 @@ impl ServerProcess {
         if config.prometheus.as_ref().is_some_and(|settings| settings.has_jmx_names) {
             jmx_names.get_or_init(|| JmxNames::new(&admin.process));
         }
+        readiness_gauge::register(&metrics, &admin.process);
         let mut services = Vec::from_iter(page);
         for agent in agents {
             if let Some(server) = agent.start(&config, &admin.process) {

@@ -3,15 +3,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::sync::Arc;
 
 use zabkeeper::client::{ClientError, ZooKeeper};
-use zabkeeper::persistence::real_disk::RealDisk;
-use zabkeeper::persistence::{FileTxnLog, TxnLogOptions};
 use zabkeeper::proto::messages::CreateRequest;
-use zabkeeper::proto::txn::{CreateTxn, Txn, TxnHeader};
-use zabkeeper::proto::{Acl, Code, CreateMode, OpCode, SessionId, TxnLogEntry, Zxid, perms};
+use zabkeeper::proto::{Acl, Code, CreateMode, OpCode, perms};
 
+use crate::support::counter::log_with_counter;
 use crate::support::peer::op_create;
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{LONG_SESSION_MS, TIMEOUT};
@@ -32,17 +29,7 @@ fn make(client: &mut ZooKeeper, path: &str, data: &str) -> Result<String, Client
 fn start_with_counter(counter: i32) -> TestServer {
     let mut server = start(&[]);
     server.stop();
-    let mut log =
-        FileTxnLog::new(Arc::new(RealDisk), server.version_dir(), TxnLogOptions::default());
-    for (zxid, path, parent_cversion) in [(1, "/q", 1), (2, "/q/old", counter)] {
-        let txn_type = OpCode::Create.as_i32();
-        let header =
-            TxnHeader { client_id: SessionId(1), cxid: 0, zxid: Zxid(zxid), time: 0, txn_type };
-        let (path, acl) = (path.into(), Acl::open_unsafe());
-        let txn = CreateTxn { path, data: None, acl, ephemeral: false, parent_cversion };
-        log.append(&TxnLogEntry::new(header, Txn::Create(txn), None)).unwrap();
-    }
-    log.close().unwrap();
+    log_with_counter(&server.version_dir(), counter);
     server.restart();
     server
 }

@@ -14,7 +14,6 @@
 //! | `ZABKEEPER_REQUIRE_RELEASES=1` | fail instead of skipping when another release of either server is missing |
 //! | `ZABKEEPER_REQUIRE_KAFKA=1` | fail instead of skipping when the jars of Kafka are missing |
 //! | `ZABKEEPER_REQUIRE_BROWSER=1` | fail instead of skipping when Chromium is missing |
-//! | `ZABKEEPER_REQUIRE_ALERTS=1` | fail instead of skipping when Prometheus or `promtool` is missing |
 //! | `ZABKEEPER_REQUIRE_NAMESPACES=1` | fail instead of skipping where the machine gives its users no mount and network namespaces, or has no `strace` |
 //! | `ZABKEEPER_JAVA_ARCHIVE` | an archive of the classes of Java's server, for faster starts |
 //! | `ZABKEEPER_TEST_TARGETS` | `java`, `zabkeeper` or both, separated by a comma (both); if it names `java`, a server of any release is used |
@@ -27,6 +26,7 @@ pub mod beans;
 pub mod both;
 pub mod browser;
 pub mod certificates;
+pub mod counter;
 pub mod executable;
 pub mod guide;
 pub mod http;

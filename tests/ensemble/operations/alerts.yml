@@ -127,6 +127,51 @@ tests:
         exp_samples:
           - {labels: '{alertname="ZooKeeperMemberDown", instance="a"}', value: 1}
           - {labels: '{alertname="ZooKeeperNotServing", instance="b"}', value: 1}
+  - name: read-only mode, a short election, and a disk that hangs
+    interval: 15s
+    input_series:
+      - {series: 'up{job="zookeeper", instance="a"}', values: 1x20}
+      - {series: 'znode_count{job="zookeeper", instance="a"}', values: 1x20}
+      - {series: 'up{job="zookeeper", instance="b"}', values: 1x20}
+      - {series: 'znode_count{job="zookeeper", instance="b"}', values: 1x20}
+      - {series: 'up{job="zookeeper", instance="c"}', values: 1x20}
+      - {series: 'znode_count{job="zookeeper", instance="c"}', values: 1x20}
+      - {series: 'readiness_check_failed{job="zookeeper", instance="a", key="role"}', values: 1x20}
+      - {series: 'readiness_check_failed{job="zookeeper", instance="b", key="role"}', values: 1x2 0x17}
+      - {series: 'readiness_check_failed{job="zookeeper", instance="c", key="log"}', values: 0x6 1x13}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 45s
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperNotServing", instance="a"}', value: 1}
+          - {labels: '{alertname="ZooKeeperStuck", instance="c"}', value: 1}
+  - name: four restarts, three, and those of another program
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="zookeeper", instance="a"}', values: 1 2 3 4 5x5}
+      - {series: 'process_start_time_seconds{job="zookeeper", instance="b"}', values: 1 2 3 4x6}
+      - {series: 'process_start_time_seconds{job="node", instance="c"}', values: 1+1x9}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperFrequentRestarts", instance="a"}', value: 1}
+  - name: sequence numbers near their end, after a restart, before the first scrape, and no longer
+    interval: 4m
+    input_series:
+      - {series: 'sequence_numbers_near_end{instance="a"}', values: 900x400 0 1x20}
+      - {series: 'sequence_numbers_near_end{instance="b"}', values: _x400 1x20}
+      - {series: 'sequence_numbers_near_end{instance="c"}', values: 0 900x420}
+      - {series: 'sequence_numbers_near_end{instance="d"}', values: _x400 0x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 27h
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperSequenceNearEnd", instance="a"}', value: 1}
+          - {labels: '{alertname="ZooKeeperSequenceNearEnd", instance="b"}', value: 1}
   - name: four elections, and three
     interval: 1m
     input_series:

@@ -1,6 +1,7 @@
 //! What operators see of an ensemble and do with it.
 
 pub mod admin;
+mod alerted_faults;
 mod alerts;
 pub mod audit;
 mod backup_table;
@@ -22,6 +23,7 @@ pub mod leader_tool;
 pub mod metrics_page;
 pub mod page;
 mod page_tree;
+mod prometheus;
 pub mod removed_files;
 pub mod shell;
 mod sick_members;

@@ -17,7 +17,11 @@ refuse_wrong_settings() {
 
 # Asks without credentials: this job has the new release's, which the old pods may not accept.
 serves() {
-  [[ $(wget -qO- --no-proxy --timeout=3 --tries=1 "http://$1:7000/metrics") == *$'\nznode_count'* ]] ||
+  local page failed=$'\nreadiness_check_failed[^ ]* 1'
+  page=$(wget -qO- --no-proxy --timeout=3 --tries=1 "http://$1:7000/metrics") || true
+  [[ ! $page =~ $failed ]] || return 1
+  # Pods before 0.7.0 lack that gauge.
+  [[ $page == *$'\nznode_count'* ]] ||
     [[ $(timeout 3 zabkeeper four-letter-word "$1" 2181 srvr 2>&1) =~ Mode:\ (leader|follower) ]]
 }
 

@@ -48,6 +48,7 @@ const EXPLAINED: &[(&str, &[&str])] = &[
             "certificate_expiry_timestamp_seconds",
             "memory_bytes",
             "rate_limits",
+            "readiness_check_failed",
             "round_trip_seconds",
             "early_failover_off",
             "top_address_per_second",

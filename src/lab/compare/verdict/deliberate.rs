@@ -271,8 +271,8 @@ pub const TABLE: &[Deliberate] = &[
         id: "own-families",
         reason: "The page for Prometheus has families that Java lacks: write_stage_seconds, where the \
                  time of writes goes, round_trip_seconds, memory_bytes, rate_limits, \
-                 early_failover_off, top_address_per_second and certificate_expiry_timestamp_seconds. \
-                 mntr leaves them out.",
+                 early_failover_off, top_address_per_second, readiness_check_failed and \
+                 certificate_expiry_timestamp_seconds. mntr leaves them out.",
         ..UNSHOWN
     },
     Deliberate {
