@@ -13,10 +13,11 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::compare::launch::Implementation;
 use zabkeeper::compare::launch::process::Process;
-use zabkeeper::proto::{Acl, CreateMode};
+use zabkeeper::proto::{Acl, Code, CreateMode};
 
 use crate::rehearse::has_namespaces;
 use crate::support::certificates::Certificates;
+use crate::support::counter::log_with_counter;
 use crate::support::outcome::Outcome;
 use crate::support::server::{Target, four_letter_word, java_home};
 use crate::support::skip::skip_unless_required;
@@ -115,6 +116,11 @@ impl Site {
 
     /// The same with the class and its arguments.
     fn launch(&mut self, line: &str) {
+        self.spawn(line);
+        self.fill();
+    }
+
+    fn spawn(&mut self, line: &str) {
         let line = self.expand(line);
         let mut words = line.split_whitespace();
         let mut java = Command::new(words.next().unwrap());
@@ -123,6 +129,9 @@ impl Site {
         let log = File::create(self.path("java.out")).unwrap();
         java.stdout(log.try_clone().unwrap()).stderr(log);
         self.java = Some(Process::spawn(&mut java, None).unwrap());
+    }
+
+    fn fill(&self) {
         let mut zk = self.session();
         zk.create("/app", Some(b"open"), &Acl::open_unsafe(), CreateMode::Persistent).unwrap();
         let owner = [Acl::new(31, "auth", "")];
@@ -444,4 +453,103 @@ fn a_launcher_without_a_file_keeps_its_session_timeout_and_the_verdict_names_the
     assert!(screen.lines().last().unwrap().contains("Java's settings"), "{screen}");
     let zk = ZooKeeper::connect(site.port.addr(), 100_000, TIMEOUT).unwrap();
     assert_eq!(zk.connect_response().timeout_ms, 90_000);
+}
+
+/// Java runs without a locale, as under cron.
+#[test]
+fn logins_that_java_has_misread_are_named_and_the_advice_keeps_them() {
+    let Some(mut site) = Site::new("conf/zoo.cfg") else { return };
+    site.add_reference(&[]);
+    site.configure("dataDir=~/data\nadmin.enableServer=false");
+    site.start_java("java -cp lib/* -Dfile.encoding=US-ASCII");
+    let owner = [Acl::new(31, "auth", "")];
+    let log_in = |site: &Site, login: &str| {
+        let mut zk = ZooKeeper::connect(site.port.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
+        zk.auth("digest", login.as_bytes()).unwrap();
+        zk
+    };
+    let (mut by_password, mut by_name) = (log_in(&site, "app:密码2027"), log_in(&site, "jörg:a"));
+    by_password.create("/secret", None, &owner, CreateMode::Persistent).unwrap();
+    by_name.create("/named", None, &owner, CreateMode::Persistent).unwrap();
+    let Outcome { code, out, .. } = site.follow("rehearse");
+    assert!(code == Some(1) && out.contains("\n  --accept answer:login-encoding\n"), "{out}");
+
+    by_name.delete("/named", -1).unwrap();
+    by_password.auth("digest", b"app:ascii").unwrap();
+    by_password.set_acl("/secret", &owner, -1).unwrap();
+    [by_password, by_name].into_iter().for_each(|zk| zk.close().unwrap());
+    let (screen, _) = site.replace();
+    let warning = screen.lines().find(|line| line.contains("will be locked out")).expect(&screen);
+    assert!(warning.contains("US-ASCII") && warning.contains("/secret"), "{screen}");
+    assert!(screen.lines().last().unwrap().contains("logins that are not ASCII"), "{screen}");
+    assert!(screen.contains("jps") && !screen.contains("-Dfile.encoding=UTF-8"), "{screen}");
+    log_in(&site, "app:ascii").get("/secret", false).unwrap();
+    let refused = log_in(&site, "app:密码2027").get("/secret", false).unwrap_err();
+    assert_eq!(refused.code(), Some(Code::NoAuth));
+}
+
+#[test]
+fn a_counter_at_its_end_and_a_remote_backup_without_a_super_user_are_named() {
+    let Some(mut site) = Site::new("conf/zoo.cfg") else { return };
+    site.add_reference(&[]);
+    let lines = "dataDir=~/data\nadmin.serverAddress=0.0.0.0\nsnapshot.trust.empty=true";
+    site.configure(lines);
+    fs::create_dir_all(site.path("data/version-2")).unwrap();
+    log_with_counter(&site.path("data/version-2"), i32::MAX - 1);
+    site.start_java("java -cp lib/*");
+    let Outcome { code, out, .. } = site.follow("rehearse");
+    let has_line = |out: &str, parts: [&str; 2]| {
+        out.lines().any(|line| parts.iter().all(|part| line.contains(part)))
+    };
+    assert!(code == Some(0) && has_line(&out, ["three quarters", "such as /q."]), "{out}");
+    assert!(has_line(&out, ["snapshot and restore for any login", "superDigest"]), "{out}");
+
+    let mut zk = site.session();
+    zk.create("/q/", None, &Acl::open_unsafe(), CreateMode::PersistentSequential).unwrap();
+    zk.set_acl("/", &[Acl::new(31, "auth", ""), Acl::new(1, "world", "anyone")], -1).unwrap();
+    let Outcome { code, out, .. } = site.follow("rehearse");
+    assert!(code == Some(1) && has_line(&out, ["such as /q.", "answer:sequence-end"]), "{out}");
+    assert!(!out.contains("for any login"), "{out}");
+}
+
+#[test]
+fn a_member_with_only_a_port_for_tls_tells_its_members() {
+    let Some(mut site) = Site::new("conf/zoo.cfg") else { return };
+    site.add_reference(&[]);
+    let (keys, quorum) = (Certificates::new("both"), [(); 2].map(|()| Port::claim().unwrap()));
+    site.write("data/myid", "1");
+    let lines = format!(
+        "dataDir=~/data\nadmin.enableServer=false\n4lw.commands.whitelist=conf\npreAllocSize=64\n\
+         secureClientPort={}\nsecureClientPortAddress=127.0.0.1\n\
+         serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n\
+         ssl.keyStore.location={}\nssl.trustStore.location={}\n\
+         initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nserver.1={}:{}\n",
+        site.port.number(),
+        keys.key_store().display(),
+        keys.trust_store().display(),
+        quorum[0].addr(),
+        quorum[1].number()
+    );
+    site.write(site.conf, &lines);
+    site.spawn("java -cp lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain conf/zoo.cfg");
+    let create = format!(
+        "zabkeeper cli -server {} --ca {} --cert {} create /app",
+        site.port.addr(),
+        keys.trust_store().display(),
+        keys.key_store().display()
+    );
+    let create = format!("CLIENT_JVMFLAGS=-Dzookeeper.ssl.hostnameVerification=false {create}");
+    wait_until(6 * TIMEOUT, || site.shell(&create).code.filter(|code| *code == 0)).unwrap();
+    let screen = site.follow("rehearse").done();
+    assert!(screen.contains("Java has told 1 members") && screen.contains("\nREADY: "), "{screen}");
+    assert!(!screen.contains("the word conf") && !screen.contains("no client has"), "{screen}");
+
+    // Without a certificate that Java accepts, the advice is to export one.
+    site.write(site.conf, &lines.replace("ssl.keyStore", "#"));
+    let screen = site.check_config("").out;
+    assert!(screen.contains("ZABKEEPER_CERT") && !screen.contains("the word conf"), "{screen}");
+    let (ca, cert) = (keys.trust_store(), keys.key_store());
+    let variables = format!("ZABKEEPER_CA={} ZABKEEPER_CERT={}", ca.display(), cert.display());
+    let screen = site.shell(&format!("{variables} zabkeeper check-config home/conf/zoo.cfg")).out;
+    assert!(screen.contains("Java has told 1 members"), "{screen}");
 }

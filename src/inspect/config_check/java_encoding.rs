@@ -1,4 +1,4 @@
-//! The encoding in which a Java server hashes paths for its digests.
+//! The encoding in which a Java server hashes paths for its digests, and decodes digest logins.
 
 use super::finding::{Finding, not_compared, note, warning};
 use super::java_process::JavaProcess;
@@ -26,24 +26,40 @@ pub(super) fn find(java: &JavaProcess) -> Option<String> {
     }
 }
 
-/// What the encoding means while Java and zabkeeper are members of one ensemble.
-pub(super) fn check(encoding: Option<&str>) -> Option<Finding> {
+pub(super) fn is_utf8(encoding: &str) -> bool {
+    normalized(encoding) == "utf8"
+}
+
+fn normalized(encoding: &str) -> String {
+    encoding.to_ascii_lowercase().replace(['-', '_', '.'], "")
+}
+
+/// What the encoding means for clients, and while Java and zabkeeper are members of one ensemble.
+/// Another encoding for Java is no remedy: it would lock the same clients out.
+pub(super) fn check(encoding: Option<&str>, is_member: bool) -> Vec<Finding> {
     let Some(encoding) = encoding else {
-        return Some(not_compared("Java's encoding", "its process does not show it"));
+        return vec![not_compared("Java's encoding", "its process does not show it")];
     };
+    if is_utf8(encoding) {
+        return Vec::new();
+    }
+    let logins = note(format!(
+        "Java decodes digest logins as {encoding}, and zabkeeper as UTF-8. A user whose name or password \
+         is not ASCII needs a new login first. The rehearsal names the znodes with digest ACLs"
+    ));
     let text = |who| {
         format!(
             "Java hashes paths in {encoding}. If a path is not ASCII, {who} will count digest \
-             mismatches that mean no harm. To avoid that, first restart Java with -Dfile.encoding=UTF-8"
+             mismatches that mean no harm, until the last Java server is replaced"
         )
     };
-    match encoding.to_ascii_lowercase().replace(['-', '_', '.'], "").as_str() {
-        "utf8" => None,
+    let paths = match normalized(encoding).as_str() {
         "ascii" | "usascii" | "ansix341968" | "iso88591" | "latin1" => {
-            Some(note(text("Java's followers of a zabkeeper leader")))
+            note(text("Java's followers of a zabkeeper leader"))
         }
-        _ => Some(warning(text("the members of a mixed ensemble"))),
-    }
+        _ => warning(text("the members of a mixed ensemble")),
+    };
+    [Some(logins), is_member.then_some(paths)].into_iter().flatten().collect()
 }
 
 /// The first number in the JDK's file `release`. Java 8 has the number 1, and its `java` in `jre/bin`.

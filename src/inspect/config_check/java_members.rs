@@ -36,11 +36,12 @@ pub(super) fn check(java: &JavaProcess, ours: &Configuration, advice: Advice<'_>
     let written = normalized(&java.keys);
     let mut findings =
         if written.is_empty() { Vec::new() } else { compare(&written, &own, advice) };
+    let untold = if seen.lacks_tls_answer { "it has not answered over TLS" } else { UNTOLD };
     if seen.voters.is_empty() {
-        findings.push(not_compared("Java's members", UNTOLD));
+        findings.push(not_compared("Java's members", untold));
     } else {
         findings.extend(compare_voters(&seen.voters, &own));
-        findings.push(not_compared("the addresses of Java's members", UNTOLD));
+        findings.push(not_compared("the addresses of Java's members", untold));
     }
     findings
 }

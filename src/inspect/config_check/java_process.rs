@@ -58,7 +58,9 @@ impl JavaProcess {
         let arguments = process.arguments().ok()?;
         let (program, arguments) = arguments.split_first()?;
         let is_main = |argument: &String| argument.starts_with("org.apache.zookeeper.server.");
-        if !Path::new(program).ends_with("java") && !arguments.iter().any(is_main) {
+        // Our scripts pass Java's class too. A JVM would take `server` for the name of its class.
+        let is_ours = arguments.first().is_some_and(|command| command == "server");
+        if is_ours || !(Path::new(program).ends_with("java") || arguments.iter().any(is_main)) {
             return None;
         }
         let mut unread = Vec::new();
@@ -96,11 +98,13 @@ impl JavaProcess {
         // A launcher without a file sets its properties where no flag shows them.
         let admin_port = admin_port.or(self.keys.is_empty().then_some(ours.admin.server_port));
         self.admin_port = u16::try_from(admin_port.unwrap_or(default.server_port)).unwrap_or(0);
-        let client_port = self.keys.get("clientPort").and_then(|port| port.trim().parse().ok());
+        let port = |key: &str| self.keys.get(key).and_then(|port| port.trim().parse().ok());
         let has_only_tls =
             self.setting("admin.forceHttps").is_some_and(|it| it.eq_ignore_ascii_case("true"));
         let entrances = Entrances {
-            client_port: client_port.or(ours.listeners.client_port),
+            client_port: port("clientPort").or(ours.listeners.client_port),
+            secure_port: port("secureClientPort").or(ours.listeners.secure_client_port),
+            tls: &ours.tls,
             admin_port: Some(self.admin_port).filter(|_| !has_only_tls),
             command_url: self
                 .setting("admin.commandURL")
@@ -109,10 +113,10 @@ impl JavaProcess {
         self.seen = Observation::of(self.id, &entrances);
         // A session costs the server two transactions, so it is the last resort.
         if self.seen.is_member && self.seen.members.is_empty() {
-            self.seen.read_members(&entrances);
+            self.seen.read_members();
         }
         if self.keys.is_empty() && self.seen.settings.is_empty() {
-            self.seen.negotiate_timeouts(&entrances);
+            self.seen.negotiate_timeouts();
         }
         let is_written = |key: &&str| {
             self.keys.get(*key).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
@@ -123,7 +127,7 @@ impl JavaProcess {
             && Self::LOGIN_SWITCHES.iter().any(is_written)
             && !takes_ip
         {
-            self.seen.try_without_login(&entrances);
+            self.seen.try_without_login();
         }
         self.release = self.seen.release.or(self.release);
     }

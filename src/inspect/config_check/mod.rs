@@ -156,6 +156,7 @@ fn examine(file: &str, line: &CommandLine) -> Report {
             options: Vec::new(),
             listeners: Vec::new(),
             java: None,
+            has_super_user: false,
             findings,
         };
     }
@@ -207,7 +208,8 @@ fn examine(file: &str, line: &CommandLine) -> Report {
         }
     };
     let java = java.as_ref().map(JavaReport::of);
-    Report { file: file.to_owned(), subject, options, listeners, java, findings }
+    let has_super_user = contradictions::has_admin_super_user(&configuration.server);
+    Report { file: file.to_owned(), subject, options, listeners, java, has_super_user, findings }
 }
 
 /// Observes Java's server, and compares it with ours. `own` is the configuration as we read it here.

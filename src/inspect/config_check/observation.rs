@@ -11,8 +11,11 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value, json};
 
 use super::release_defaults::{self, Release};
-use crate::client::{ClientError, ZooKeeper};
-use crate::common::config::{ServerConfig, is_member_key};
+use crate::client::{ClientError, Endpoint, Security, ZooKeeper};
+use crate::common::config::client_options::TlsArgs;
+use crate::common::config::jvm_flags::{CLIENT_VARIABLES, JvmFlags};
+use crate::common::config::login_variables::LoginVariables;
+use crate::common::config::{ServerConfig, TlsSettings, is_member_key};
 use crate::common::net::http_exchange::HttpRequest;
 use crate::common::net::wire::Wire;
 use crate::common::os::process::Process;
@@ -61,28 +64,52 @@ pub(super) struct Observation {
     pub(super) settings: BTreeMap<&'static str, String>,
     /// The system properties, which include most keys of `zoo.cfg`. They may hold secrets.
     pub(super) properties: BTreeMap<String, String>,
+    /// Whether its only port for clients needs TLS, and has not answered.
+    pub(super) lacks_tls_answer: bool,
+    /// The port for clients, if an answer to `srvr` has shown that it is this server's.
+    endpoint: Option<Endpoint>,
 }
 
-/// Where a server is expected to answer in plain text.
-pub(super) struct Entrances {
+/// Where a server is expected to answer.
+pub(super) struct Entrances<'a> {
     pub(super) client_port: Option<u16>,
+    /// Asked only if the other is closed.
+    pub(super) secure_port: Option<u16>,
+    /// The server's stores.
+    pub(super) tls: &'a TlsSettings,
     pub(super) admin_port: Option<u16>,
     pub(super) command_url: String,
 }
 
-impl Entrances {
-    pub(super) fn of(server: &ServerConfig) -> Entrances {
+impl Entrances<'_> {
+    pub(super) fn of(server: &ServerConfig) -> Entrances<'_> {
         let admin = &server.admin;
         Entrances {
             client_port: server.listeners.client_port,
+            secure_port: server.listeners.secure_client_port,
+            tls: &server.tls,
             admin_port: u16::try_from(admin.server_port).ok().filter(|_| !admin.force_https),
             command_url: admin.command_url.clone(),
         }
     }
+
+    /// The credentials to try: those of the user's clients, and the server's own, as `zkServer.sh status`
+    /// does. Host names do not count, because the socket is known to be the process's.
+    fn securities(&self) -> impl Iterator<Item = Security> {
+        let flags = JvmFlags::read(CLIENT_VARIABLES, Vec::new()).ok();
+        let of_clients = flags.and_then(|flags| TlsSettings::of_client(&flags.system).ok());
+        let of_clients = of_clients
+            .and_then(|it| LoginVariables::Apply.tls_settings(&TlsArgs::default(), it).ok());
+        let of_clients = of_clients.filter(|settings| settings.trust_store_location.is_some());
+        of_clients.into_iter().chain([self.tls.clone()]).filter_map(|mut settings| {
+            settings.hostname_verification = false;
+            Security::tls(&settings).ok()
+        })
+    }
 }
 
 impl Observation {
-    pub(super) fn of(id: u32, entrances: &Entrances) -> Observation {
+    pub(super) fn of(id: u32, entrances: &Entrances<'_>) -> Observation {
         let process = Process::with_id(id);
         let Ok(listeners) = process.listening_addresses() else { return Observation::default() };
         let mut seen = Observation { listeners, ..Observation::default() };
@@ -91,7 +118,12 @@ impl Observation {
             return seen;
         }
         if let Some(address) = seen.address_of(entrances.client_port) {
-            seen.ask_words(address);
+            seen.ask_words(&address.into());
+        } else if let Some(address) = seen.address_of(entrances.secure_port) {
+            seen.lacks_tls_answer = !entrances.securities().any(|security| {
+                seen.ask_words(&Endpoint::from(address).with(&security));
+                seen.endpoint.is_some()
+            });
         }
         if let Some(address) = seen.address_of(entrances.admin_port) {
             seen.ask_admin(address, &entrances.command_url);
@@ -109,8 +141,8 @@ impl Observation {
     }
 
     /// Reads the members in a session.
-    pub(super) fn read_members(&mut self, entrances: &Entrances) {
-        let Some(mut zk) = self.session(entrances, SESSION_TIMEOUT_MS) else { return };
+    pub(super) fn read_members(&mut self) {
+        let Some(mut zk) = self.session(SESSION_TIMEOUT_MS) else { return };
         if let Ok((Some(data), _)) = zk.get(CONFIG_NODE, false) {
             self.members = member_lines(&String::from_utf8_lossy(&data));
         }
@@ -118,32 +150,31 @@ impl Observation {
     }
 
     /// Finds the bounds of the session timeout by asking for one beyond each.
-    pub(super) fn negotiate_timeouts(&mut self, entrances: &Entrances) {
+    pub(super) fn negotiate_timeouts(&mut self) {
         for (key, asked_ms) in [("minSessionTimeout", 1), ("maxSessionTimeout", i32::MAX)] {
-            let Some(zk) = self.session(entrances, asked_ms) else { return };
+            let Some(zk) = self.session(asked_ms) else { return };
             self.settings.insert(key, zk.connect_response().timeout_ms.to_string());
             let _ = zk.close(); // Otherwise it expires.
         }
     }
 
     /// Asks for the ACL of the root, without a login.
-    pub(super) fn try_without_login(&mut self, entrances: &Entrances) {
-        let Some(mut zk) = self.session(entrances, SESSION_TIMEOUT_MS) else { return };
+    pub(super) fn try_without_login(&mut self) {
+        let Some(mut zk) = self.session(SESSION_TIMEOUT_MS) else { return };
         self.serves_without_login =
             matches!(zk.acl("/"), Ok(_) | Err(ClientError::Code(Code::NoAuth)));
         let _ = zk.close(); // Otherwise it expires.
     }
 
-    fn session(&self, entrances: &Entrances, timeout_ms: i32) -> Option<ZooKeeper> {
-        // Only an answer to `srvr` shows that the port is this server's, and takes plain text.
-        let address = self.address_of(entrances.client_port).filter(|_| self.release.is_some())?;
-        ZooKeeper::connect(address, timeout_ms, PORT_TIMEOUT).ok()
+    fn session(&self, timeout_ms: i32) -> Option<ZooKeeper> {
+        ZooKeeper::connect(self.endpoint.as_ref()?, timeout_ms, PORT_TIMEOUT).ok()
     }
 
-    fn ask_words(&mut self, address: SocketAddr) {
+    fn ask_words(&mut self, endpoint: &Endpoint) {
         let deadline = Instant::now() + PORT_TIMEOUT;
-        let Some(srvr) = self.ask_word(address, "srvr", deadline) else { return };
+        let Some(srvr) = self.ask_word(endpoint, "srvr", deadline) else { return };
         self.release = srvr.strip_prefix("Zookeeper version: ").and_then(Release::parse);
+        self.endpoint = self.release.map(|_| endpoint.clone());
         self.is_member = srvr.contains("Mode: ") && !srvr.contains("Mode: standalone");
         for word in CHEAP_WORDS {
             // Before 3.6, `mntr` visits all znodes.
@@ -151,7 +182,7 @@ impl Observation {
             if is_costly || !release_defaults::has_word(self.release, word) {
                 continue;
             }
-            let answer = self.ask_word(address, word, deadline);
+            let answer = self.ask_word(endpoint, word, deadline);
             let Some(conf) = answer.filter(|_| word == "conf") else { continue };
             self.members = member_lines(&conf);
             for (key, _) in SETTINGS {
@@ -163,11 +194,11 @@ impl Observation {
 
     fn ask_word(
         &mut self,
-        address: SocketAddr,
+        endpoint: &Endpoint,
         word: &'static str,
         deadline: Instant,
     ) -> Option<String> {
-        let mut wire = connect(address, deadline)?;
+        let mut wire = endpoint.connect(deadline.checked_duration_since(Instant::now())?).ok()?;
         wire.write_all(word.as_bytes()).ok()?;
         let mut answer = Vec::new();
         // Java may reset the connection after its answer.

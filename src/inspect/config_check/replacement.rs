@@ -73,9 +73,8 @@ impl Replacement<'_> {
         findings.extend(self.log_settings());
         findings.extend(self.log_files());
         findings.extend(self.user());
-        if self.configuration.quorum.is_some() {
-            findings.extend(java_encoding::check(java_encoding::find(java).as_deref()));
-        }
+        let is_member = self.configuration.quorum.is_some();
+        findings.extend(java_encoding::check(java_encoding::find(java).as_deref(), is_member));
         for name in VARIABLES {
             let ours = std::env::var(name).ok();
             if let Some(value) = java.environment.get(name).filter(|it| ours.as_ref() != Some(it)) {
@@ -143,11 +142,17 @@ impl Replacement<'_> {
                 "it does not tell keys such as sslQuorum, quorum.auth.* and reconfigEnabled",
             ),
             (
-                !seen.settings.contains_key("tickTime"),
+                seen.lacks_tls_answer,
+                "Java's answers to clients",
+                "its only port for clients needs TLS, and has not answered. Export ZABKEEPER_CA, \
+                 ZABKEEPER_CERT and ZABKEEPER_KEY, or a client's flags in CLIENT_JVMFLAGS",
+            ),
+            (
+                !seen.settings.contains_key("tickTime") && !seen.lacks_tls_answer,
                 "Java's effective timeouts and limits",
                 "they need the word conf or the admin port",
             ),
-            (server.has_client_tls(), "clients' certificates", "no client has connected with TLS"),
+            (server.has_client_tls(), "clients' certificates", "no server shows which they have"),
             (server.sasl.login_config.is_some(), "logins by SASL", "the JAAS file was only loaded"),
         ];
         gaps.into_iter()

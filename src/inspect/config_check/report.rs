@@ -21,6 +21,8 @@ pub(super) struct Report {
     pub(super) options: Vec<EffectiveOption>,
     pub(super) listeners: Vec<Listener>,
     pub(super) java: Option<JavaReport>,
+    /// Whether somebody could give an admin command from another machine, whatever the ACL of `/`.
+    pub(super) has_super_user: bool,
     /// The worst first.
     pub(super) findings: Vec<Finding>,
 }
@@ -29,6 +31,7 @@ pub(super) struct Report {
 pub(super) struct JavaReport {
     id: u32,
     observation: Value,
+    other_encoding: Option<String>,
     /// For people.
     facts: Vec<String>,
 }
@@ -52,7 +55,8 @@ impl JavaReport {
             Some(format!("{name} {}", value.filter(|value| !value.is_empty())?))
         };
         let facts = facts.into_iter().filter_map(fact).collect();
-        JavaReport { id: java.id, observation: seen.json(), facts }
+        let other_encoding = java_encoding::find(java).filter(|it| !java_encoding::is_utf8(it));
+        JavaReport { id: java.id, observation: seen.json(), other_encoding, facts }
     }
 }
 
@@ -154,6 +158,8 @@ impl Report {
             "javaProcess": self.java.as_ref().map(|java| java.id),
             "javaObserved": self.java.as_ref().map(|java| &java.observation),
             "javaFacts": self.java.as_ref().map(|java| &java.facts),
+            "javaEncodingIfNotUtf8": self.java.as_ref().map(|java| &java.other_encoding),
+            "hasSuperUser": self.has_super_user,
             "listeners": Vec::from_iter(listeners),
             "linesToAdd": self.lines_to_add(),
             "advice": self.advice(),

@@ -4,15 +4,16 @@
 //! The ids and releases are those of `docs/reference/java-releases.md`, which
 //! `tests/ensemble/releases/answers.rs` measures.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::args::ANSWER_PREFIX;
+use super::places::Places;
 use super::report::Findings;
+use super::risks::Risks;
 use crate::common::path_utils::validate_path;
 use crate::proto::messages::GetAclResponse;
 use crate::proto::{Acl, perms};
 
-const EXAMPLES_MAX: usize = 5;
 const PORTED: Release = [3, 9, 4];
 #[rustfmt::skip]
 const MEASURED: [Release; 9] = [
@@ -87,32 +88,19 @@ static CHANGES: [Change; 5] = [
 pub(super) struct Affected {
     znodes: u64,
     by_id: BTreeMap<&'static str, Places>,
-}
-
-#[derive(Default)]
-struct Places {
-    count: u64,
-    /// Whether each is a leaf, its depth, and its path. High parents concern the most clients.
-    examples: BTreeSet<(bool, usize, String)>,
+    pub risks: Risks,
 }
 
 impl Affected {
-    pub(super) fn add(&mut self, path: &str, GetAclResponse { acl, stat }: &GetAclResponse) {
+    pub(super) fn add(&mut self, path: &str, node: &GetAclResponse) {
         if path.split('/').nth(1) == Some("zookeeper") {
             return;
         }
+        self.risks.add(path, node);
+        let GetAclResponse { acl, stat } = node;
         self.znodes += 1;
         for change in CHANGES.iter().filter(|change| (change.is_met_at)(path, acl)) {
-            let places = self.by_id.entry(change.id).or_default();
-            places.count += 1;
-            places.examples.insert((
-                stat.num_children == 0,
-                path.matches('/').count(),
-                path.to_owned(),
-            ));
-            if places.examples.len() > EXAMPLES_MAX {
-                places.examples.pop_last();
-            }
+            self.by_id.entry(change.id).or_default().add(path, stat);
         }
     }
 
@@ -137,12 +125,8 @@ impl Affected {
         let changes = Vec::from_iter(CHANGES.iter().filter(|it| (it.has_old_answer)(release)));
         found.counts = vec![("znodes", self.znodes), ("changes", changes.len() as u64)];
         for Change { id, effect, text, .. } in changes {
-            let Some(Places { count, examples }) = self.by_id.get(id) else { continue };
-            let paths =
-                Vec::from_iter(examples.iter().map(|(_, _, path)| path.as_str())).join(", ");
-            let text = format!(
-                "Java {version} {text}. This concerns {count} of the znodes, such as {paths}"
-            );
+            let Some(places) = self.by_id.get(id).and_then(Places::sentence) else { continue };
+            let text = format!("Java {version} {text}. {places}");
             match effect {
                 Effect::NoAuth if skips_acls => {}
                 Effect::NoAuth | Effect::Refusal => {

@@ -15,7 +15,9 @@ pub(super) const REFUSED: u8 = 2;
 const LINES_SHOWN: usize = 10;
 /// The advice of `check-config` may end with a list under the same words.
 const ACCEPT_HEADING: &str = "If a difference is intended, add its option:\n";
-const NEVER_CHECKED: [&str; 2] = [
+const NEVER_CHECKED: [&str; 3] = [
+    "your scripts: jps, and a search for java as in Kafka's stop script, do not find zabkeeper. Use \
+     pgrep -f QuorumPeerMain, or zkServer.sh status and stop",
     "TLS and SASL handshakes, elections and replication: the copies ran alone, in plain text",
     "the other members, and the speed under your load",
 ];

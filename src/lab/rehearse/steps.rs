@@ -257,7 +257,9 @@ impl<'a> Rehearsal<'a> {
             let (session, _) = running.insert((servers::session(&ours, &self.login)?, ours));
             let (found, affected) = self.compare(&java, session)?;
             let skips_acls = self.ours.1.get("skipACL") == Some("yes");
-            changed_answers = Some(affected.findings(version.as_deref(), skips_acls));
+            let answers = changed_answers.insert(affected.findings(version.as_deref(), skips_acls));
+            let site = self.checked.as_ref().map(Checked::site).unwrap_or_default();
+            affected.risks.add_to(answers, &site);
             Ok(found)
         });
         let are_equal = report.add(Step::Trees, found);
