@@ -192,7 +192,7 @@ impl Cut {
         }
         commands.extend(shell::set_aside(&self.without));
         if let Some((path, bytes)) = &self.end {
-            commands.push(format!("truncate -s {bytes} {}", shell::quote(path)));
+            commands.push(shell::shorten(path, *bytes));
         }
         commands.extend(finish);
         commands.join(" && ")

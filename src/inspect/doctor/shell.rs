@@ -18,10 +18,19 @@ pub(super) fn set_aside(paths: &[PathBuf]) -> Vec<String> {
     let command = |dir: &Path| {
         let here: Vec<PathBuf> =
             paths.iter().filter(|path| path.parent() == Some(dir)).cloned().collect();
-        let folder = quote(&dir.join("set-aside-XXXXXX"));
-        format!("mv {} \"$(mktemp -d {folder})\"", quote_all(&here))
+        format!("mv {} {}", quote_all(&here), new_folder(dir))
     };
     dirs.into_iter().map(command).collect()
+}
+
+/// Shortens a file, and keeps the whole of it in such a folder.
+pub(super) fn shorten(path: &Path, bytes: u64) -> String {
+    let (file, folder) = (quote(path), new_folder(path.parent().unwrap_or(Path::new("."))));
+    format!("cp -p {file} {folder} && sync -f {file} && truncate -s {bytes} {file}")
+}
+
+fn new_folder(dir: &Path) -> String {
+    format!("\"$(mktemp -d {})\"", quote(&dir.join("set-aside-XXXXXX")))
 }
 
 #[cfg(test)]
@@ -41,6 +50,17 @@ mod tests {
         }
         let latin = Path::new(std::ffi::OsStr::from_bytes(b"d/\xe9"));
         assert_eq!(quote(latin), r#""$(printf '\144\057\351')""#);
+    }
+
+    #[test]
+    fn a_shortened_file_is_kept_whole() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("log.1");
+        std::fs::write(&log, "kept, cut").unwrap();
+        let lines = format!("{} && cat log.1 set-aside-*/log.1", shorten(&log, 4));
+        let mut shell = std::process::Command::new("sh");
+        let output = shell.args(["-c", &lines]).current_dir(&dir).output().unwrap();
+        assert_eq!(output.stdout, b"keptkept, cut");
     }
 
     #[test]
