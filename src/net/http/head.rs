@@ -47,8 +47,10 @@ impl Head {
         }
         let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
         let mut request = httparse::Request::new(&mut headers);
+        let mut parser = httparse::ParserConfig::default();
+        parser.allow_multiple_spaces_in_request_line_delimiters(true);
         let too_large = bad(431, "Request Header Fields Too Large");
-        let length = match request.parse(bytes) {
+        let length = match parser.parse_request(&mut request, bytes) {
             Ok(httparse::Status::Complete(length)) => length,
             Ok(httparse::Status::Partial) if bytes.len() - line_bytes > PART_BYTES_MAX => {
                 return Err(too_large);
@@ -69,8 +71,10 @@ impl Head {
         if is_version_1_1 && find(&headers, "host").is_none() {
             return Err(bad(400, "No Host"));
         }
-        let target = request.path.and_then(Target::parse).ok_or(bad(400, "Bad URI"))?;
         let method = request.method.unwrap_or_default().to_owned();
+        // Load balancers ask about the whole server in this way.
+        let path = request.path.map(|it| if it == "*" && method == "OPTIONS" { "/" } else { it });
+        let target = path.and_then(Target::parse).ok_or(bad(400, "Bad URI"))?;
         let framing = Framing::of(&headers)?;
         Ok(Some((Head { method, target, headers, is_version_1_1, framing }, length)))
     }

@@ -14,7 +14,9 @@ impl Target {
     /// leads out of the root, is ambiguous, or has a NUL or a wrong escape.
     pub(super) fn parse(target: &str) -> Option<Target> {
         let target = match target.split_once("://") {
-            Some(("http" | "https", rest)) => rest.find('/').map_or("/", |at| rest.split_at(at).1),
+            Some((scheme, rest)) if scheme.bytes().all(|byte| byte.is_ascii_alphabetic()) => {
+                rest.find('/').map_or("/", |at| rest.split_at(at).1)
+            }
             _ => target,
         };
         let target = target.split('#').next().unwrap_or_default();

@@ -104,6 +104,11 @@ fn wrong_requests_end_the_connection_and_not_the_server() {
     assert_eq!(status(&talk(&server, short)), "500");
     assert_eq!(talk(&server, b"GET /panic HTTP/1.0\r\n\r\n"), "");
     assert_eq!(status(&talk(&server, b"DELETE / HTTP/1.0\r\n\r\n")), "405");
+    // Jetty answers all of these.
+    for line in ["OPTIONS *", "GET HTTP://host/", "GET  / "] {
+        let answer = talk(&server, format!("{line} HTTP/1.0\r\n\r\n").as_bytes());
+        assert!(answer.starts_with("HTTP/1.1 200 "), "{line}: {answer}");
+    }
     let options = talk(&server, b"OPTIONS / HTTP/1.0\r\n\r\n");
     assert!(options.contains("\r\nAllow: GET, HEAD, POST, TRACE, OPTIONS\r\n"), "{options}");
     assert_eq!(status(&talk(&server, b"PATCH / HTTP/1.0\r\n\r\n")), "501");
