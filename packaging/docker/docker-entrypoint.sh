@@ -360,12 +360,29 @@ make_file() { # FILE FUNCTION
   mv "$1.new" "$1"
 }
 
+# Whoever gives passwords or keys expects a protected server, unless a variable says otherwise.
+refuse_unused_credentials() {
+  local pair variable switch
+  if [[ "$ZOO_ENABLE_AUTH" != true && "$ALLOW_ANONYMOUS_LOGIN" != true ]]; then
+    if [ "$ALLOW_ANONYMOUS_LOGIN" = false ]; then refuse "ALLOW_ANONYMOUS_LOGIN=no needs ZOO_ENABLE_AUTH=yes"; fi
+    if [ -n "${ZOO_SERVER_USERS:-}${ZOO_SERVER_PASSWORDS:-}" ]; then
+      refuse "ZOO_SERVER_USERS and ZOO_SERVER_PASSWORDS need ZOO_ENABLE_AUTH=yes. For an open server," \
+        "set ALLOW_ANONYMOUS_LOGIN=yes"
+    fi
+  fi
+  for pair in ZOO_QUORUM_SERVER_{USERS,PASSWORDS}:ZOO_ENABLE_QUORUM_AUTH \
+    ZOO_TLS_CLIENT_KEYSTORE_FILE:ZOO_TLS_CLIENT_ENABLE ZOO_TLS_QUORUM_KEYSTORE_FILE:ZOO_TLS_QUORUM_ENABLE; do
+    variable="${pair%:*}" switch="${pair#*:}"
+    if [[ -n "${!variable:-}" && -z "${!switch}" ]]; then
+      refuse "$variable needs $switch=yes. To run without that protection, set $switch=no"
+    fi
+  done
+}
+
 configure() {
   local config="$ZOO_CONF_DIR/zoo.cfg" logins="$ZOO_CONF_DIR/zoo_jaas.conf"
   if is_generated; then
-    if [[ "$ALLOW_ANONYMOUS_LOGIN" = false && "$ZOO_ENABLE_AUTH" != true ]]; then
-      refuse "ALLOW_ANONYMOUS_LOGIN=no needs ZOO_ENABLE_AUTH=yes"
-    fi
+    refuse_unused_credentials
     case "${ZOO_ENABLE_AUTH:-} ${ZOO_ENABLE_QUORUM_AUTH:-}" in
       *true*) make_file "$logins" put_logins ;;
     esac
@@ -465,6 +482,7 @@ check_members() { # CONFIGURATION
   if [ "$(grep -aoE '^[^#!=]*server\.[0-9]+' <<<"$1" | sort -u | wc -l)" -gt 1 ]; then return 0; fi
   if grep -aqE '^[^#!]*dynamicConfigFile' <<<"$1"; then return 0; fi
   for variable in "${!ZOO@}" "${!ZK@}"; do
+    if is_of_service "$variable"; then continue; fi
     list="${!variable}"
     # In a line server.N, "|" joins the addresses of one member.
     if [[ "$list" = *server.*=* ]]; then list="$(sed -E "s/\|$address//g" <<<"$list")"; fi

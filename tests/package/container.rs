@@ -183,7 +183,8 @@ fn a_variable_without_effect_gets_a_warning() {
         ("ZOOKEEPER_NO_SUCH_KEY", "1"),
         ("KAFKA_JMX_PORT", "9101"),
     ];
-    let (code, said) = start(&home, "bitnami", &variables);
+    let switches = [("ALLOW_ANONYMOUS_LOGIN", "yes"), ("ZOO_TLS_CLIENT_ENABLE", "no")];
+    let (code, said) = start(&home, "bitnami", &[&variables[..], &switches].concat());
     let is_named = |(name, _): &(&str, &str)| said.contains(&format!("WARNING: {name} "));
     assert!(code == Some(0) && variables.iter().all(is_named), "{said}");
     let (code, said) = start(&home, "bitnami", &[("ZOO_TICK_TIME", "500")]);
@@ -192,6 +193,38 @@ fn a_variable_without_effect_gets_a_warning() {
     let home = TempDir::with_prefix("zabkeeper container ").unwrap();
     let (code, said) = start(&home, "bitnami", &[("ALLOW_ANONYMOUS_LOGIN", "no")]);
     assert!(code == Some(2) && said.contains("needs ZOO_ENABLE_AUTH"), "{said}");
+}
+
+#[test]
+fn passwords_or_keys_without_their_switch_start_no_open_server() {
+    for stage in ["zabkeeper", "bitnami"] {
+        for (variable, switch) in [
+            ("ZOO_SERVER_USERS", "ZOO_ENABLE_AUTH"),
+            ("ZOO_SERVER_PASSWORDS", "ZOO_ENABLE_AUTH"),
+            ("ZOO_QUORUM_SERVER_USERS", "ZOO_ENABLE_QUORUM_AUTH"),
+            ("ZOO_TLS_CLIENT_KEYSTORE_FILE", "ZOO_TLS_CLIENT_ENABLE"),
+            ("ZOO_TLS_QUORUM_KEYSTORE_FILE", "ZOO_TLS_QUORUM_ENABLE"),
+        ] {
+            let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+            let (code, said) = start(&home, stage, &[(variable, "carol")]);
+            assert!(
+                code == Some(2) && said.contains(&format!("{switch}=yes")),
+                "{variable}: {said}"
+            );
+            assert!(!home.path().join("conf/zoo.cfg").exists());
+        }
+    }
+}
+
+#[test]
+fn the_ipv6_address_of_a_service_is_no_list_of_members() {
+    let home = TempDir::with_prefix("zabkeeper container ").unwrap();
+    let variables = [
+        ("ZOOKEEPER_PORT", "tcp://[fd00:10:96:1:20:30:0:5]:2181"),
+        ("ZK_SERVICE_HOST", "fd00:10:96:1:20:30:0:5"),
+        ("ZK_PORT_2181_TCP_ADDR", "fd00:10:96:1:20:30:0:5"),
+    ];
+    assert_eq!(start(&home, "zabkeeper", &variables), (Some(0), String::new()));
 }
 
 #[test]
