@@ -15,6 +15,7 @@ test_lint() {
   says "appVersion: $(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)" cat "$chart/Chart.yaml"
   check_values
   check_job_logins
+  check_serves
   check_subchart
   check_reused_values "$all"
   check_rules
@@ -27,6 +28,9 @@ check_values() {
   local digest values
   digest=sha256:$(printf %064d 1)
   renders "zabkeeper:1@$digest" "image.tag=1,image.digest=$digest"
+  renders 'forceSync=no\n' config.forceSync=false
+  renders 'skipACL=yes\n' config.skipACL=true
+  renders 'leaderServes=no\n' config.leaderServes=no
   renders 'type: LoadBalancer' service.type=LoadBalancer
   renders 'serviceAccountName: "own"' serviceAccountName=own
   renders '"team":"a","tier":"b"}' commonLabels.team=a,podLabels.tier=b
@@ -63,13 +67,15 @@ convert_secrets() { :; }
 listens() { :; }
 sleep() { SECONDS=$((SECONDS + 1000)); }
 zabkeeper() {
-  if [[ $3 == -secure ]]; then
+  if [[ ${3:-} == -secure ]]; then
     [[ $2 == $PATTERN ]] || return 1
     echo "TLS to $2 with $CLIENT_JVMFLAGS$JAVA_TOOL_OPTIONS" >&2
-  else
+  elif [[ $* == *-authFile* ]]; then
     echo "plain to $2" >&2
+  else
+    echo "no login to $2" >&2
   fi
-  echo "$WANTED"
+  echo "${ACTIVE:-$WANTED}"
 }
 END
   cd "$pod" && SERVICE=zk WANTED=$(<chart/servers) PATTERN=$2 JAVA_TOOL_OPTIONS='' bash job.sh post 2>&1
@@ -79,7 +85,7 @@ never_plain() { # TEXT VALUES PATTERN
   local output
   output=$(job_logins "${@:2}") || true
   says "$1" echo "$output"
-  [[ $output != *plain* ]]
+  [[ $output != *'plain to'* ]]
 }
 
 check_job_logins() {
@@ -92,9 +98,21 @@ check_job_logins() {
   never_plain /own.p12 "$unified,tls.members.secretName=a" 'zk-0.*:2181'
   never_plain /own.p12 "$clients,$store,tls.clients.allowPlain=true" zk:2281
   never_plain /tmp/clients.pem "$clients,$store" zk:2281
-  says $'in extraEnv\nplain to zk:2181' job_logins "$unified" none
+  never_plain 'no login to zk:2181' "$unified" none
+  ACTIVE=server.9=other never_plain 'or ZABKEEPER_SECURE=false' "$unified" none
+  ZABKEEPER_SECURE=false says 'plain to zk:2181' job_logins "$unified" none
   ZABKEEPER_CA=/ca.pem never_plain 'cannot read the members' "$unified" none
 }
+
+# The job "pre" asks a pod's metrics whether it serves. A stand-in for wget prints them.
+check_serves() (
+  # shellcheck source=packaging/helm/zabkeeper/files/checks.sh
+  . "$chart/files/checks.sh"
+  # shellcheck disable=SC2317 # That file calls it.
+  wget() { printf '%s\n' '#' 'znode_count 5.0' "readiness_check_failed{key=\"role\",} $failed_role"; }
+  failed_role=0.0 serves zk-0
+  if failed_role=1.0 serves zk-0; then false; fi
+)
 
 check_subchart() {
   local parent=$WORK/parent both

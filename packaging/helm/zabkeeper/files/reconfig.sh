@@ -4,7 +4,7 @@
 # checks.sh before this file.
 set -euo pipefail
 
-phase=$1 port=2181 servers=$SERVICE:2181 options=() CLIENT_JVMFLAGS=
+phase=$1 port=2181 servers=$SERVICE:2181 options=() login=(-authFile /tmp/super) CLIENT_JVMFLAGS=
 export CLIENT_JVMFLAGS
 
 refuse() {
@@ -22,11 +22,15 @@ retry() {
 }
 
 # shellcheck disable=SC2120 # Through retry.
-reconfig() { convert_secrets && zabkeeper reconfig "$servers" "${options[@]}" -authFile /tmp/super "$@"; }
+reconfig() { convert_secrets && zabkeeper reconfig "$servers" "${options[@]}" "${login[@]}" "$@"; }
 read_active() { active=$(reconfig | grep '^server\.' | sort -V); }
 voters() { grep -c ':participant$' <<<"$1" || true; }
 
 change_to() {
+  ((${#login[@]} > 0)) ||
+    refuse "TLS with the stores of config.ssl.* has failed, and a change of the members needs the super user's" \
+      "password. In extraEnv, set ZABKEEPER_CA, ZABKEEPER_CERT and ZABKEEPER_KEY, or ZABKEEPER_SECURE=false to" \
+      "send it in plain text"
   # The kubelet may take a minute and a half to give the servers a new password.
   retry 120 reconfig -members "${1//$'\n'/,}" ||
     refuse "the ensemble has refused these members. NOAUTH means that its pods have another password of the" \
@@ -42,9 +46,10 @@ find_servers() { # PORT
 }
 
 # Uses TLS that config.* sets up, with the servers' own stores. Those need not suit a client, and such a
-# release must still upgrade, so the plain port is the last resort.
+# release must still upgrade, so the last resort is to read the members at the plain port, without a login.
 try_configured_tls() {
   local tls_port=2281 line
+  [[ ${ZABKEEPER_SECURE:-} != false ]] || return 0
   if ! grep -qsx secureClientPort=2281 /chart/zoo.cfg; then
     grep -qsix 'client\.portUnification=true *' /chart/zoo.cfg || return 0
     tls_port=2181
@@ -57,9 +62,7 @@ try_configured_tls() {
   # An ensemble that is down is no reason to give up TLS.
   retry 120 listens "$SERVICE" 2181 || return 0
   if retry 20 find_servers "$tls_port" || [[ -n ${ZABKEEPER_CA:-} ]]; then return 0; fi
-  echo "reconfig.sh: warning: TLS with the stores of config.ssl.* has failed, so the super user's password is sent" \
-    "in plain text. To prevent that, set ZABKEEPER_CA, ZABKEEPER_CERT and ZABKEEPER_KEY in extraEnv" >&2
-  servers=$SERVICE:2181 options=()
+  servers=$SERVICE:2181 options=() login=()
 }
 
 convert_secrets

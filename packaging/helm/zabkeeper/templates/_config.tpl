@@ -42,6 +42,10 @@ server.{{ add1 $n }}={{ $name }}-{{ $n }}.{{ $name }}-headless.{{ include "zabke
 {{- range $key, $value := .Values.config }}
 {{- /* Helm reads numbers as floats, and would print 1e+06. */}}
 {{- $_ := set $all $key (kindIs "float64" $value | ternary (int64 $value) $value) }}
+{{- /* It reads yes and no as booleans, and for these keys the server knows only those two words. */}}
+{{- if and (has $key (list "forceSync" "leaderServes" "skipACL")) (kindIs "bool" $value) }}
+{{- $_ := set $all $key (ternary "yes" "no" $value) }}
+{{- end }}
 {{- end }}
 {{- range $key, $value := $all -}}
 {{ $key }}={{ $value }}

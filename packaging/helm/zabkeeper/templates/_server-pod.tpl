@@ -45,8 +45,9 @@ spec:
         - {{ toJson . }}
         {{- end }}
       resources: {{ toJson .Values.resources }}
-      # Until the Service has dropped this pod, it would send the reconnecting clients back here.
-      lifecycle: {preStop: {exec: {command: [sleep, "3"]}}}
+      # Until the Service has dropped this pod, it would send the reconnecting clients back here. In an
+      # upgrade it must also have learnt of the pod before: Kubernetes ignores minReadySeconds under Parallel.
+      lifecycle: {preStop: {exec: {command: [sleep, "5"]}}}
       startupProbe:
         {{ include "zabkeeper.probe" (list . "/startupz") }}
         periodSeconds: 2

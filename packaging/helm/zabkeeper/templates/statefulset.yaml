@@ -9,8 +9,6 @@ spec:
   serviceName: {{ $name }}-headless
   # No member is ready alone. An upgrade still replaces one pod after the other.
   podManagementPolicy: Parallel
-  # Lets the Service send clients to a new pod before the next one stops.
-  minReadySeconds: 5
   selector:
     matchLabels: {{ include "zabkeeper.selector" . }}
   template:
