@@ -256,6 +256,7 @@ mod tests {
         Report {
             listeners: Vec::new(),
             java: None,
+            has_super_user: false,
             file: "zoo.cfg".to_owned(),
             subject: "standalone server".to_owned(),
             options: vec![
