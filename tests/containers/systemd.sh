@@ -102,8 +102,9 @@ promise_optional_disk() {
 promise_memory() {
   start_with 'install -d -o zookeeper /dev/shm/zookeeper /dev/shm/txn; mount -t tmpfs -o uid=$(id -u zookeeper) txn /dev/shm/txn' \
     dataDir=/dev/shm/zookeeper dataLogDir=/dev/shm/txn
-  in_debian 'test -d /dev/shm/txn/version-2; systemctl restart zookeeper'
+  in_debian 'systemctl restart zookeeper'
   has_all 'a restart with data in /dev/shm'
+  in_debian 'test -d /dev/shm/txn/version-2'
   upgrade_service
   has_all 'an upgrade with data in /dev/shm'
 }

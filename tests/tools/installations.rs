@@ -532,14 +532,16 @@ fn a_member_with_only_a_port_for_tls_tells_its_members() {
     );
     site.write(site.conf, &lines);
     site.spawn("java -cp lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain conf/zoo.cfg");
-    let create = format!(
-        "zabkeeper cli -server {} --ca {} --cert {} create /app",
+    let cli = format!(
+        "CLIENT_JVMFLAGS=-Dzookeeper.ssl.hostnameVerification=false \
+         zabkeeper cli -server {} --ca {} --cert {}",
         site.port.addr(),
         keys.trust_store().display(),
         keys.key_store().display()
     );
-    let create = format!("CLIENT_JVMFLAGS=-Dzookeeper.ssl.hostnameVerification=false {create}");
-    wait_until(6 * TIMEOUT, || site.shell(&create).code.filter(|code| *code == 0)).unwrap();
+    let serves = || site.shell(&format!("{cli} ls /")).code.filter(|code| *code == 0);
+    wait_until(6 * TIMEOUT, serves).unwrap();
+    site.shell(&format!("{cli} create /app")).done();
     let screen = site.follow("rehearse").done();
     assert!(screen.contains("Java has told 1 members") && screen.contains("\nREADY: "), "{screen}");
     assert!(!screen.contains("the word conf") && !screen.contains("no client has"), "{screen}");
