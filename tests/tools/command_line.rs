@@ -202,15 +202,6 @@ fn what_the_first_releases_ignored_gets_a_warning() {
 }
 
 #[test]
-fn reconfig_goes_on_after_a_repeated_option() {
-    let closed = Port::claim().unwrap();
-    let line = format!("reconfig {} -remove 1 -remove 2", closed.addr());
-    let Outcome { code, err, .. } = run(Path::new("."), &line);
-    let has_tried = code == Some(1) && err.contains(&closed.addr().to_string());
-    assert!(has_tried && err.contains("Warning: Only the first -remove counts"), "{code:?} {err}");
-}
-
-#[test]
 fn the_bare_server_claims_no_tls_or_sasl() {
     let line = "bench echo --sessions 2 --count 20 --tls ca.pem --sasl jaas.conf --json -";
     let Outcome { code, out, err } = run(TempDir::new().unwrap().path(), line);

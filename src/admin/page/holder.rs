@@ -31,7 +31,7 @@ pub(super) fn holder(
     let mut others = view.as_ref().map(|view| places(process, view)).unwrap_or_default();
     others.retain(|(id, _)| view.as_ref().is_some_and(|view| view.id != *id));
     // Most sessions stay with the member that has made them, whose id is their first byte.
-    others.sort_by_key(|(id, _)| id.0 & 0xff != session.0 >> 56 & 0xff);
+    others.sort_by_key(|(id, _)| (id.0 & 0xff) != ((session.0 >> 56) & 0xff));
     let own =
         process.current_server.get().and_then(|it| it.live_settings().admin_listener.load_full());
     let (mut json, mut silent) = (Json::new(), Vec::new());

@@ -149,7 +149,7 @@ fn open_nodes_below_an_unreadable_one_stay_hidden() {
         client.exists("/own/customer/missing/child", true).unwrap();
     };
     let expected = [("/paths/0/path", json!("/own/customer/token"))];
-    let top = await_top(&server, &server.as_bob(), &expected, &mut load);
+    await_top(&server, &server.as_bob(), &expected, &mut load);
     let card = format!("/page/client?session={session}");
     for path in ["/commands/top", "/page/top", "/commands/du", "/page/du", &card] {
         load();
