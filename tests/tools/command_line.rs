@@ -9,7 +9,6 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
-use zabkeeper::common::net::reserved_port::Port;
 
 use crate::support::{TIMEOUT, wait_until};
 
