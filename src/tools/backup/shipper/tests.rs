@@ -730,8 +730,8 @@ fn a_backup_is_not_current_if_the_newest_log_is_damaged() {
     let used = log.iter().rposition(|byte| *byte != 0).unwrap();
     server.disk.flip_bit(&path, (end.offset as usize + used) / 2, 1);
     let shipper = backup.shipper.as_mut().unwrap();
-    let notes = [0, 1, 2].map(|_| shipper.poll(server.clock_ms.get()).unwrap().notes);
-    assert!(!shipper.is_current() && notes.concat().iter().any(|note| note.contains("log.")));
+    (0..3).for_each(|_| drop(shipper.poll(server.clock_ms.get()).unwrap()));
+    assert!(shipper.copied().unread.is_some_and(|why| why.contains("log.")));
 }
 
 #[test]
