@@ -147,7 +147,7 @@ for size in $((nodes / 10)) "$nodes"; do
 done
 
 printf '%s; %s children of each parent\n\n' "$(machine_and_binary)" "$children"
-sort -s -k 1,1 "$results" |
+sort -s -t $'\t' -k 1,1 "$results" |
     awk -F '\t' '{ printf "%s\t%d\t%.2f\t%.2f\t%.1f\t%.0f\n", $1, $2, $3, $5 + $6, $3 * 1e6 / $2, $4 / 1024 }' |
     markdown_table 1 command znodes seconds 'CPU seconds' 'µs per znode' 'peak memory, MiB'
 awk -F '\t' '$1 == "export" { export = $3 }
