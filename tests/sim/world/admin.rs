@@ -45,7 +45,7 @@ impl Admin {
         let mut stream = TcpStream::connect_timeout(&self.address, self.timeout)?;
         stream.set_read_timeout(Some(self.timeout))?;
         let headers =
-            format!("Authorization: digest admin:secret\r\nContent-Length: {}", body.len());
+            format!("Authorization: digest super:secret\r\nContent-Length: {}", body.len());
         let head = format!("{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n");
         stream.write_all(&[head.as_bytes(), body].concat())?;
         let mut answer = Vec::new();

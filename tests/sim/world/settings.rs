@@ -291,6 +291,7 @@ impl Settings {
             format!("dataLogDir={}", self.data_log_dir),
             format!("admin.enableServer={}", self.has_admin_server),
             format!("admin.serverPort={ADMIN_PORT}"),
+            "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=".into(),
             "4lw.commands.whitelist=*".into(),
             "maxClientCnxns=0".into(),
             if self.is_standalone() { "clientPort=2181" } else { "standaloneEnabled=false" }.into(),
