@@ -240,7 +240,7 @@ impl Commands {
             return refusal(
                 403,
                 name,
-                "Another site's page may not run this: enter its URL yourself",
+                "Another site's page may have sent this request: use a program such as curl",
             );
         }
         if request.method() != command.method {

@@ -18,10 +18,16 @@ fn is_browser(request: &Request<'_>) -> bool {
         || (has("accept-language") && !has("sec-fetch-mode"))
 }
 
-/// Whether a page of another origin has made the browser send the request. The browser calls another port
-/// of this host `same-site`.
+/// Whether a page of another origin may have made a browser send the request.
+///
+/// A browser says so only with TLS or at loopback. Elsewhere a page can leave out `Referer`, so only a
+/// link on this server's own pages is above suspicion.
 pub(super) fn is_from_other_site(request: &Request<'_>) -> bool {
-    matches!(request.header("sec-fetch-site"), Some("cross-site" | "same-site"))
+    if let Some(site) = request.header("sec-fetch-site") {
+        return !matches!(site, "same-origin" | "none");
+    }
+    let referring_host = request.header("referer").and_then(|url| url.split('/').nth(2));
+    is_browser(request) && referring_host.is_none_or(|it| Some(it) != request.header("host"))
 }
 
 /// Refuses a request that a browser sends to a name that is not this server's.

@@ -169,6 +169,16 @@ fn a_page_of_another_site_changes_nothing() {
         changes.iter().for_each(|it| assert_eq!(ask(it, site).status, 403, "{it} {site}"));
         assert!(ask("gtmk", site).text().contains("306"));
     }
+    // What a browser sends to another machine without TLS.
+    for (referer, status) in [
+        ("", 403),
+        ("Referer: http://192.0.2.9/\r\n", 403),
+        ("Referer: http://192.0.2.1:8080/commands\r\n", 200),
+    ] {
+        let headers = format!("Host: 192.0.2.1:8080\r\nAccept-Language: en\r\n{referer}");
+        let head = format!("GET /commands/srst HTTP/1.0\r\n{headers}\r\n");
+        assert_eq!(request(server.admin.addr(), &head, b"").status, status, "{referer}");
+    }
     for site in ["same-origin", "none"] {
         changes.iter().for_each(|it| assert_eq!(ask(it, site).status, 200, "{it} {site}"));
     }
