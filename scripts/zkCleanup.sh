@@ -3,6 +3,9 @@
 # docs/reference/commands.md.
 
 if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
+  # If another shell has sourced this file, $0 is the caller, which must not run again.
+  [ -n "${BASH:-}" ] || [ "$(basename "$(readlink -f -- "$0")")" = zkCleanup.sh ] ||
+    { echo "zkCleanup.sh: run it, or source it from bash" >&2 && return 2; }
   case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 elif [[ "${BASH_SOURCE[1]:-}" != "${BASH_SOURCE[0]}" ]]; then
   # Sourced, it runs in a subshell, so that the caller goes on.

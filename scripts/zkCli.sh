@@ -2,6 +2,9 @@
 # The shell: Java's bin/zkCli.sh. See docs/reference/shell.md.
 
 if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
+  # If another shell has sourced this file, $0 is the caller, which must not run again.
+  [ -n "${BASH:-}" ] || [ "$(basename "$(readlink -f -- "$0")")" = zkCli.sh ] ||
+    { echo "zkCli.sh: run it, or source it from bash" >&2 && return 2; }
   case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 elif [[ "${BASH_SOURCE[1]:-}" != "${BASH_SOURCE[0]}" ]]; then
   # Sourced, it runs in a subshell, so that the caller goes on.

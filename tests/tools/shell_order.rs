@@ -126,4 +126,11 @@ fn a_script_that_sources_ours_goes_on_with_its_variables() {
     bash.args(["-c", script, "caller", &server.connect_string()]).env("ZABKEEPER_BIN", BINARY);
     let outcome = Outcome::of(bash.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts")));
     assert_eq!(outcome.done(), "a\nzookeeper\n1 9\n00000");
+
+    // Without bash the script cannot find itself, and must not take its caller for that.
+    let caller = server.dir().join("caller");
+    std::fs::write(&caller, "echo before; . ./zkCli.sh --help; echo after $?").unwrap();
+    let mut dash = Command::new("dash");
+    dash.arg(caller).current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts"));
+    assert_eq!(Outcome::of(&mut dash).done(), "before\nafter 2\n");
 }
