@@ -125,12 +125,12 @@ impl ConnectionArgs {
         self.load_with(&settings, self.announce(LoginVariables::at(&servers.hosts), servers))
     }
 
-    /// `LeftOut` only if a variable has a login that is not for `servers`.
-    pub(crate) fn login_variables(&self, servers: &Servers) -> LoginVariables {
-        match self.left_out_note(servers) {
-            Some(_) => LoginVariables::at(&servers.hosts),
-            None => LoginVariables::Apply,
-        }
+    /// These options, without each login that a variable has too.
+    pub(crate) fn preferring_login_variables(&self) -> ConnectionArgs {
+        let mut args = self.clone();
+        args.auth_file.take_if(|_| options::variable(options::AUTH_FILE).is_some());
+        args.sasl.take_if(|_| options::variable(options::SASL).is_some());
+        args
     }
 
     /// Tells the user if a login is left out for `servers`.

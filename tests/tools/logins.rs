@@ -76,6 +76,14 @@ fn the_password_of_the_variable_stays_with_its_servers() {
     }
     let piped = format!("diff {}/app {}/app --auth-file /dev/stdin", own.addr(), other.addr());
     run(&own, &format!("cat bob | zabkeeper {piped}")).done();
+
+    // Each side admits only its own login.
+    let mut zk = ZooKeeper::connect(other.addr(), LONG_SESSION_MS, TIMEOUT).unwrap();
+    zk.auth("digest", b"ann:other").unwrap();
+    zk.create("/ann", None, &[Acl::new(perms::ALL, "auth", "")], CreateMode::Persistent).unwrap();
+    let line = piped.replace("/app --auth-file", "/ann --auth-file");
+    let outcome = run(&own, &format!("echo digest ann:other | zabkeeper {line}"));
+    assert!(outcome.code == Some(1) && outcome.out == "acl /app\n", "{outcome:?}");
 }
 
 #[test]

@@ -63,25 +63,32 @@ fn diff(args: &DiffArgs, report: &mut Report<'_>) -> Result<(), ToolError> {
         return Err(ToolError::usage("Only one side can be standard input"));
     }
     // Kerberos may restart the process, which would lose what was read from a pipe.
-    let mut loaded: Option<(LoginVariables, Connector)> = None;
-    let mut reach = |text: Option<&String>| -> Result<_, ToolError> {
-        let servers = match text {
-            Some(text) if !is_ensemble(text) => return Ok(None),
-            Some(text) => text.parse::<Servers>().map_err(|error| {
-                ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
-            })?,
-            None => args.connection.servers(None)?,
-        };
+    let servers = |text: Option<&String>| match text {
+        Some(text) if !is_ensemble(text) => Ok(None),
+        Some(text) => text.parse::<Servers>().map(Some).map_err(|error| {
+            ToolError::usage(format!("{text} is neither a file nor an ensemble: {error}"))
+        }),
+        None => args.connection.servers(None).map(Some),
+    };
+    let sides = [servers(Some(&args.first))?, servers(args.second.as_ref())?];
+    let is_own = |servers: &Servers| LoginVariables::at(&servers.hosts) == LoginVariables::Apply;
+    let is_mixed = matches!(&sides, [Some(a), Some(b)] if is_own(a) != is_own(b));
+    let mut loaded: Option<Connector> = None;
+    let [at_first, at_second] = sides.map(|servers| -> Result<_, ToolError> {
+        let Some(servers) = servers else { return Ok(None) };
         // A file of the options may be a pipe, which can be read only once.
-        let variables = args.connection.login_variables(&servers);
-        let connector = match loaded.take().filter(|(earlier, _)| *earlier == variables) {
-            Some((_, connector)) => connector,
+        let connector = match loaded.take().filter(|_| !is_mixed) {
+            Some(connector) => connector,
+            // The login of an option is then meant for the other ensemble.
+            None if is_mixed && is_own(&servers) => {
+                args.connection.preferring_login_variables().load(&servers)?
+            }
             None => args.connection.load(&servers)?,
         };
-        loaded = Some((variables, connector.clone()));
+        loaded = Some(connector.clone());
         Ok(Some((servers, connector)))
-    };
-    let (at_first, at_second) = (reach(Some(&args.first))?, reach(args.second.as_ref())?);
+    });
+    let (at_first, at_second) = (at_first?, at_second?);
     let first = Operand::open(&args.first, at_first, true)?;
     let second = match (&args.second, at_second) {
         (None, Some((servers, connector))) => {
