@@ -138,6 +138,7 @@ fn an_empty_input_erases_a_value_only_on_request() {
             let line = format!("zabkeeper get /none | zabkeeper put /a {options}");
             run(&server, &line).assert_refused("the input is empty");
         }
+        run(&server, r#"echo "$(false)" | zabkeeper put /a"#).assert_refused("the input is empty");
         assert_eq!(run(&server, "zabkeeper get /a").done(), "8");
         run(&server, "zabkeeper put /b empty --create --refuse-empty").assert_refused("is empty");
         // The last three lose nothing.

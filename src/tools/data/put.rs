@@ -66,7 +66,9 @@ pub(crate) fn run(args: &PutArgs, out: &mut Output) -> Result<ExitCode, ToolErro
     // A session would expire while a slow pipe is read.
     let value = read_value(args.file.as_deref())?;
     let bytes = value.len();
-    if bytes == 0 && args.refuse_empty {
+    // `echo "$(FAILING_COMMAND)"` gives a lone line end.
+    let is_empty = matches!(*value, [] | [b'\n'] | [b'\r', b'\n']);
+    if is_empty && args.refuse_empty {
         return Err(ToolError::unexpected(
             "Nothing was changed: the input is empty. Check the command or the file that it \
              comes from, or leave out --refuse-empty",
@@ -78,7 +80,7 @@ pub(crate) fn run(args: &PutArgs, out: &mut Output) -> Result<ExitCode, ToolErro
     if args.create && create(&mut pipeline, &path, &value)? {
         out.note(&format!("Created {place}: {bytes} bytes, version 0"));
     } else {
-        let seen = match bytes == 0 && !args.allow_empty {
+        let seen = match is_empty && !args.allow_empty {
             true => version_if_empty(&mut pipeline, &path)?,
             false => ANY_VERSION,
         };
