@@ -147,7 +147,12 @@ check_promises() {
     [[ "$service $promise" =~ ${ZABKEEPER_CASES:-} ]] || continue
     # Java's service does not wait for such a disk.
     [[ "$service $promise" != 'java optional_disk' ]] || continue
-    [[ -n $is_sound ]] || { boot && set_flags '' && install_service; }
+    if [[ -z $is_sound ]]; then
+      boot
+      set_flags ''
+      install_service
+    fi
+    checked=$((checked + 1))
     "promise_$promise" &
     if wait $!; then is_sound=1; else is_sound='' status=1; fi
     [[ -n $is_sound ]] || in_debian 'journalctl --boot --lines 150; tail -n 20 /var/log/zookeeper/*.log' \
@@ -178,12 +183,13 @@ check_package_changes() {
 }
 
 test_systemd() {
-  local service failures=0
+  local service failures=0 checked=0
   trap clear_containers EXIT
   for service in java debian archive; do check_promises; done
-  [[ ! packages =~ ${ZABKEEPER_CASES:-} ]] || check_package_changes
-  [[ ! notify =~ ${ZABKEEPER_CASES:-} ]] || check_notify
-  ((failures == 0))
+  [[ ! packages =~ ${ZABKEEPER_CASES:-} ]] || { check_package_changes; checked=$((checked + 1)); }
+  [[ ! notify =~ ${ZABKEEPER_CASES:-} ]] || { check_notify; checked=$((checked + 1)); }
+  echo "cases: $checked"
+  ((failures == 0 && checked > 0))
 }
 
 # What Java's service lacks.
