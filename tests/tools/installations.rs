@@ -471,9 +471,12 @@ fn logins_that_java_has_misread_are_named_and_the_advice_keeps_them() {
     let (mut by_password, mut by_name) = (log_in(&site, "app:密码2027"), log_in(&site, "jörg:a"));
     by_password.create("/secret", None, &owner, CreateMode::Persistent).unwrap();
     by_name.create("/named", None, &owner, CreateMode::Persistent).unwrap();
+    // They would expire during a slow rehearsal.
+    [by_password, by_name].into_iter().for_each(|zk| zk.close().unwrap());
     let Outcome { code, out, .. } = site.follow("rehearse");
     assert!(code == Some(1) && out.contains("\n  --accept answer:login-encoding\n"), "{out}");
 
+    let (mut by_password, mut by_name) = (log_in(&site, "app:密码2027"), log_in(&site, "jörg:a"));
     by_name.delete("/named", -1).unwrap();
     by_password.auth("digest", b"app:ascii").unwrap();
     by_password.set_acl("/secret", &owner, -1).unwrap();
