@@ -9,7 +9,7 @@ use super::requests::Template;
 use crate::client::{ClientError, Endpoint, ZooKeeper};
 use crate::common::time::wall_ms;
 use crate::proto::messages::DeleteRequest;
-use crate::proto::{Acl, Code, CreateMode, OpCode};
+use crate::proto::{Acl, Code, CreateMode, OpCode, perms};
 
 /// The time that a reply may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -111,10 +111,28 @@ pub fn catch_up(servers: &[Endpoint], session_timeout_ms: i32) -> anyhow::Result
 }
 
 fn make(zk: &mut ZooKeeper, path: &str) -> anyhow::Result<()> {
-    match zk.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent) {
+    let acl = acl_of_parent(zk, path).with_context(|| format!("creating {path}"))?;
+    match zk.create(path, None, &acl, CreateMode::Persistent) {
         Ok(_) | Err(ClientError::Code(Code::NodeExists)) => Ok(()),
         Err(error) => Err(error).with_context(|| format!("creating {path}")),
     }
+}
+
+/// So that a run opens no place below a protected node. The creator stands in for the entries that it
+/// may not read.
+fn acl_of_parent(zk: &mut ZooKeeper, path: &str) -> Result<Vec<Acl>, ClientError> {
+    let parent = path.rsplit_once('/').map(|it| it.0).filter(|it| !it.is_empty()).unwrap_or("/");
+    let mut acl = match zk.acl(parent) {
+        Err(ClientError::Code(Code::NoAuth)) => Vec::new(),
+        found => found?.0,
+    };
+    let count = acl.len();
+    acl.retain(|it| !(&*it.id.scheme == "digest" && it.id.id.ends_with(":x")));
+    let is_open = acl.iter().any(|it| &*it.id.scheme == "world" && it.perms & perms::CREATE != 0);
+    if acl.is_empty() || (acl.len() < count && !is_open) {
+        acl.push(Acl::new(perms::ALL, "auth", ""));
+    }
+    Ok(acl)
 }
 
 /// Deletes the children in batches, and afterwards those with their own children.

@@ -56,6 +56,9 @@ fn no_change_ignores_a_part_of_its_line() {
         ("reconfig -remove 1 2", "`2`"),
         ("reconfig -remove 1 -remove 2", "-remove 2"),
         (r#"set /my "new"#, "an open quote"),
+        ("addauth digest bob:my pass", "a part of the login"),
+        ("connect 127.0.0.1 1", "`1`"),
+        ("delete -v 0 /my -1", "-v -1"),
     ] {
         // A later line, and `redo`, must not hide it.
         let outcome = run(&server, &format!("cli <<'END'\n{line}\nredo 0\nls /\nEND"));
@@ -83,6 +86,38 @@ fn a_version_at_the_end_counts() {
         run(&server, &format!("cli {line} {version}")).done();
     }
     assert_eq!(zk.exists("/a", false).unwrap(), None);
+    run(&server, "cli create /a && cli set /a new -1 && cli delete /a -1").done();
+}
+
+#[test]
+fn no_line_after_a_failed_connect_goes_to_the_earlier_servers() {
+    let (server, mut zk) = start(&["/victim"]);
+    for address in ["127.0.0.1:21x2", "127.0.0.1:99999", "127.0.0.1:1/app/"] {
+        let line = format!("printf 'connect {address}\\ndeleteall /victim\\nls /\\n' | cli");
+        assert_fails(&run(&server, &line), "Not connected");
+    }
+    assert!(zk.exists("/victim", false).unwrap().is_some());
+}
+
+#[test]
+fn the_parents_of_a_protected_znode_are_closed_too() {
+    let (server, mut zk) = start(&[]);
+    let others = Acl::new(perms::ALL & !perms::ADMIN, "world", "anyone");
+    zk.set_acl("/", &[Acl::new(perms::ALL, "auth", ""), others], -1).unwrap();
+    for (parent, acl) in [("/own", "auth::cdrwa"), ("/theirs", "digest:ann:hash:cdrwa")] {
+        run(&server, &format!("cli --auth-file bob create -p {parent}/key v {acl}")).done();
+        assert_fails(&run(&server, &format!("cli delete {parent}/key")), "Insufficient permission");
+    }
+}
+
+#[test]
+fn the_directories_of_a_benchmark_are_as_closed_as_their_ancestor() {
+    let (server, mut zk) = start(&["/secrets"]);
+    zk.set_acl("/secrets", &[Acl::new(perms::ALL, "auth", "")], -1).unwrap();
+    let options =
+        "--auth-file bob --root /secrets/bench --keep --sessions 1 --warmup 0 --duration 1";
+    run(&server, &format!("zabkeeper bench set --servers {} {options}", server.addr())).done();
+    assert_eq!(zk.acl("/secrets/bench").unwrap().0, zk.acl("/secrets").unwrap().0);
 }
 
 #[test]

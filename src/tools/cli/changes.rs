@@ -34,6 +34,18 @@ impl Change {
         CHANGES.iter().find(|change| change.name == name)
     }
 
+    /// The line, if it ends with the version -1, which `parse` would take for an option.
+    pub(super) fn with_any_version(
+        &self,
+        tokens: &[String],
+        parse: impl FnOnce(&[String]) -> Option<CommandLine>,
+    ) -> Option<CommandLine> {
+        let (last, rest) = tokens.split_last().filter(|it| self.takes_version && it.0 == "-1")?;
+        let mut line = parse(rest).filter(|line| line.args.len() == self.tokens)?;
+        line.args.push(last.clone());
+        Some(line)
+    }
+
     /// Turns a version at the end into `-v`. Errors: a part that would be ignored, and advice.
     pub(super) fn read_whole(&self, line: &mut CommandLine) -> Result<(), (String, &'static str)> {
         match line.args.get(self.tokens..).unwrap_or_default() {

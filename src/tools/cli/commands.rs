@@ -196,13 +196,16 @@ impl Command {
         tokens: &[String],
         context: &mut Context<'_>,
     ) -> Result<(), Failure> {
-        let mut line = self.parse(tokens)?;
-        if let Some(change) = Change::of(self.name) {
+        let change = Change::of(self.name);
+        let any_version =
+            change.and_then(|it| it.with_any_version(tokens, |it| self.parse(it).ok()));
+        let mut line = any_version.map_or_else(|| self.parse(tokens), Ok)?;
+        if let Some(change) = change {
             change.read_whole(&mut line).map_err(|(part, advice)| context.refuse(&part, advice))?;
         }
-        if context.report.is_strict && self.name == "addauth" && line.args.len() > 3 {
-            let hint = "Too many arguments; put quotes around one with blanks";
-            return Err(Failure::new(format!("{hint}: {}", self.usage_text())));
+        // A later `auth` in an ACL would name the shortened password, and lock its owner out.
+        if self.name == "addauth" && line.args.len() > 3 {
+            return Err(context.refuse("a part of the login", "Put quotes around one with blanks"));
         }
         if let Some(today) = self.legacy_watch_usage
             && line.args.len() > 2

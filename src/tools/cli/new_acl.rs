@@ -21,11 +21,22 @@ pub(super) fn inherited(zk: &ZooKeeper, path: &str) -> Result<Vec<Acl>, CallErro
 }
 
 /// For a missing parent of a node with the ACL `named`. Whoever may delete in the parent can remove
-/// the node, so the parent gets that ACL too, unless it is more open than the inherited one.
+/// the node, so the parent gets that ACL too. If it is more open than the inherited one, it is cut
+/// down to that, and the ancestor's own users stay.
 pub(super) fn of_parent(named: &[Acl], inherited: Vec<Acl>) -> Vec<Acl> {
-    let is_granted = |entry: &Acl| {
-        let granting = inherited.iter().filter(|it| it.id == entry.id || &*it.id.scheme == "world");
-        entry.perms & !granting.fold(0, |perms, it| perms | it.perms) == 0
+    let is_world = |entry: &Acl| &*entry.id.scheme == "world";
+    let limit = |entry: &Acl| {
+        let granting = inherited.iter().filter(|it| it.id == entry.id || is_world(it));
+        let granted = granting.fold(0, |perms, it| perms | it.perms);
+        // The scheme auth stands for the creator.
+        let perms = if &*entry.id.scheme == "auth" { entry.perms } else { entry.perms & granted };
+        Acl { perms, ..entry.clone() }
     };
-    if named.iter().all(is_granted) { named.to_vec() } else { inherited }
+    let limited = Vec::from_iter(named.iter().map(limit));
+    if limited == named {
+        return limited;
+    }
+    let users = inherited.iter().filter(|it| !is_world(it)).cloned();
+    let acl = Vec::from_iter(users.chain(limited).filter(|it| it.perms != 0));
+    if acl.is_empty() { inherited } else { acl }
 }

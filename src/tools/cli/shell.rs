@@ -193,7 +193,26 @@ impl<'v> Shell<'v> {
         Ok(shell)
     }
 
-    /// Closes the present session and opens another one.
+    /// The command `connect`. The session ends even if that fails, because the next lines are not meant
+    /// for its servers.
+    fn reconnect(&mut self, tokens: &[String]) -> Result<(), Failure> {
+        if let Some(zk) = self.session.take().filter(|zk| zk.state().is_alive()) {
+            zk.close();
+        }
+        let (servers, connector) = match tokens {
+            [_, host] => (host.clone(), self.config.connector_for(host)?),
+            [_, _, rest @ ..] => {
+                let rest = format!("`{}`", rest.join(" "));
+                return Err(Failure::new(ignored_part(&rest, "Write HOST:PORT,HOST:PORT")));
+            }
+            _ => (self.host.clone(), self.connector.clone()),
+        };
+        self.connect_to_zk(&servers, connector)?;
+        self.log_in();
+        Ok(())
+    }
+
+    /// Opens a session.
     fn connect_to_zk(&mut self, host: &str, connector: Connector) -> Result<(), Failure> {
         let ConnectString { servers, chroot } = ConnectString::parse(host)?;
         let target = Target {
@@ -206,9 +225,6 @@ impl<'v> Shell<'v> {
             read_only: self.options.read_only,
             chroot,
         };
-        if let Some(zk) = self.session.take().filter(|zk| zk.state().is_alive()) {
-            zk.close();
-        }
         let zk = ZooKeeper::connect(target, self.notices.clone());
         let zk = Rc::new(zk.map_err(|error| Failure::new(error.to_string()))?);
         host.clone_into(&mut self.host);
@@ -345,14 +361,8 @@ impl<'v> Shell<'v> {
                 self.notices.flush();
                 self.notices.shows_events.store(token == "on", Ordering::Relaxed);
             }
-            ("connect", host) => {
-                let servers = host.unwrap_or(&self.host).clone();
-                let connector = match host {
-                    Some(host) => self.config.connector_for(host)?,
-                    None => self.connector.clone(),
-                };
-                self.connect_to_zk(&servers, connector)?;
-                self.log_in();
+            ("connect", _) => {
+                self.reconnect(tokens).inspect_err(|_| report.has_refused_line = true)?
             }
             _ => {}
         }
