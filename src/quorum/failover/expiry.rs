@@ -57,10 +57,12 @@ pub fn expires_at_ms(
         SessionHome::Unknown(elected_ms, None) => {
             deadline_ms.max(elected_ms + held_ms + JAVA_ELECTION_MS + i64::from(timeout_ms))
         }
-        SessionHome::Unknown(_, Some(ReplacedLeader { until_ms, all_joined_ms, .. })) => {
+        SessionHome::Unknown(elected_ms, Some(ReplacedLeader { until_ms, all_joined_ms, .. })) => {
             let as_java_ms = (until_ms + i64::from(timeout_ms)).max(deadline_ms + held_ms);
             let last_ms = all_joined_ms.map_or(as_java_ms, |it| it.min(as_java_ms));
-            deadline_ms.max(last_ms + JAVA_ELECTION_MS)
+            // A member that joins late has held its connections for the whole time.
+            let warned_ms = (elected_ms + held_ms).min(last_ms);
+            deadline_ms.max(last_ms + JAVA_ELECTION_MS).max(warned_ms + i64::from(timeout_ms))
         }
     }
 }
@@ -85,8 +87,10 @@ mod tests {
             (Unknown(ElapsedMs(500), None), 6000, 9500),
             (Unknown(ElapsedMs(-5000), None), 6000, 7500),
             (replaced(None), 6000, 17_000),
-            (replaced(Some(3000)), 6000, 7500),
-            (replaced(Some(8000)), 6000, 9000),
+            (replaced(Some(1500)), 6000, 7500),
+            (replaced(Some(3000)), 6000, 9000),
+            (replaced(Some(8000)), 6000, 9500),
+            (replaced(Some(9000)), 6000, 10_000),
             (replaced(Some(30_000)), 6000, 17_000),
         ] {
             assert_eq!(
