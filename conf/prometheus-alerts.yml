@@ -95,6 +95,12 @@ groups:
         annotations:
           summary: "The tree of {{ $labels.instance }} differs from the leader's"
           runbook_url: docs/RUNBOOK.md#digest-mismatch
+      - alert: ZooKeeperLostWrites
+        expr: lost_writes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has given up writes that its leader lacks"
+          runbook_url: docs/RUNBOOK.md#lost-writes
       - alert: ZooKeeperFilesRemoved
         expr: increase(removed_files_count[1h]) > 0
         labels: {severity: critical}

@@ -83,6 +83,11 @@ impl ProcessView {
         self.slot.changed_files()
     }
 
+    /// See [`ServerSlot::notice`].
+    pub fn notice(&self) -> Option<String> {
+        self.slot.notice()
+    }
+
     /// Access control.
     pub fn acl_policy(&self) -> &AclPolicy {
         &self.acl_policy

@@ -11,12 +11,9 @@ use crate::persistence::{FileTxnSnapLog, PersistenceError, purge, snap_log_optio
 use crate::server::timers::datadir_cleanup_manager::DatadirCleanupManager;
 
 /// `new FileTxnSnapLog`: opens the data directory. Creates it if the settings allow that.
-pub(super) fn open_data_dir(
-    config: &ServerConfig,
-    is_lost_tail_fatal: bool,
-) -> Result<FileTxnSnapLog, StartFailure> {
+pub(super) fn open_data_dir(config: &ServerConfig) -> Result<FileTxnSnapLog, StartFailure> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let options = snap_log_options(&config.storage, is_lost_tail_fatal);
+    let options = snap_log_options(&config.storage);
     FileTxnSnapLog::new(disk, &config.data_log_dir, &config.data_dir, options).map_err(|error| {
         let reason = match error {
             PersistenceError::Datadir(reason) => reason,

@@ -23,9 +23,9 @@ use crate::quorum::links::link_security::LinkSecurity;
 use crate::quorum::membership::{CurrentMembership, verifier_options};
 use crate::quorum::peer::quorum_peer::{QuorumPeer, QuorumPeerParts};
 use crate::quorum::peer::quorum_peer_thread;
+use crate::quorum::storage::doubt::load_epochs;
 use crate::quorum::storage::epoch_files::EpochFiles;
 use crate::quorum::storage::guards::start_members::{MemberFiles, StartMembers, StartMembersError};
-use crate::quorum::storage::lost_logs::load_epochs;
 use crate::quorum::storage::quorum_database::QuorumDatabase;
 use crate::quorum::verifier::QuorumVerifier;
 use crate::server::cnxn::accept_thread::ClientListener;
@@ -111,8 +111,8 @@ fn load_database(
         .inspect_err(|error| log::error!("Unable to load database on disk: {error}"))
         .map_err(|error| persistence_failure(error, &doctor_argument))?;
     process.admin.process.current_server.remember_root_acl(&database.db);
-    let epochs = load_epochs(&database.snap_log, database.last_logged_zxid())
-        .map_err(|error| unexpected(with_doctor(error, &doctor_argument)))?;
+    let epochs =
+        load_epochs(&database).map_err(|error| unexpected(with_doctor(error, &doctor_argument)))?;
     Ok((database, epochs))
 }
 
@@ -188,7 +188,10 @@ fn find_members(
     if logged.is_some_and(|logged| logged.version() <= record.ignored_up_to) {
         database.show_config();
     }
-    if let Err(error) = record.write(&files.snap_dir) {
+    // Damaged files have not shown their members, so the next start has to decide.
+    if database.snap_log.damage.is_none()
+        && let Err(error) = record.write(&files.snap_dir)
+    {
         // The next start decides again, with the older record.
         log::warn!("Cannot record the members of the configuration: {error}");
     }

@@ -30,7 +30,6 @@ use crate::common::text::krb5_conf;
 use crate::inspect::command_line::CommandLine;
 use crate::inspect::config_check;
 use crate::quorum::membership::CurrentMembership;
-use crate::quorum::storage::quorum_database::is_lost_tail_fatal;
 use crate::server::report::environment;
 
 /// An argument without effect. The start scripts pass it, because operators' scripts look for it.
@@ -119,7 +118,7 @@ fn run_from_config(
     let Invocation { config, reloader, agents, .. } = invocation;
     log::info!("Starting quorum peer, myid={}", settings.server_id);
     let metrics_provider = start_metrics_provider(&config)?;
-    let snap_log = open_data_dir(&config, is_lost_tail_fatal(&membership.load()))?;
+    let snap_log = open_data_dir(&config)?;
     let cleanup_manager = cleanup_manager(&config.purge, &snap_log);
     let auth = initialize_provider_registry(&config, &metrics_provider)?;
     let (factory, ports) = configure_cnxn_factory(&config, &metrics_provider, main.audit())?;

@@ -9,7 +9,7 @@ use signal_hook::iterator::Signals;
 use super::thread_dump::thread_dump;
 use crate::common::log::logging;
 use crate::common::os::process::Process;
-use crate::persistence::explain_bus_errors;
+use crate::persistence::catch_bus_errors;
 use crate::server::audit::ZkAuditProvider;
 
 /// Handles signals from now on, instead of being ended by them. If a file grows beyond the
@@ -20,7 +20,7 @@ pub(super) fn take() -> io::Result<Signals> {
     if Process::own().status().ignores(SIGINT) != Ok(true) {
         signals.push(SIGINT);
     }
-    explain_bus_errors()?;
+    catch_bus_errors()?;
     Signals::new(signals)
 }
 

@@ -26,8 +26,7 @@ pub(super) fn run_from_config(
     let Invocation { config, reloader, agents, .. } = invocation;
     log::info!("Starting server");
     let metrics_provider = start_metrics_provider(&config)?;
-    let is_lost_tail_fatal = true; // No other server has a copy.
-    let snap_log = open_data_dir(&config, is_lost_tail_fatal)?;
+    let snap_log = open_data_dir(&config)?;
     let cleanup_manager = cleanup_manager(&config.purge, &snap_log);
     let auth = initialize_provider_registry(&config, &metrics_provider)?;
     let (factory, ports) = configure_cnxn_factory(&config, &metrics_provider, main.audit())?;

@@ -108,8 +108,8 @@ fn load_data(snap_log: &mut FileTxnSnapLog, slot: &ServerSlot) -> Result<Restore
         log::warn!("{}: {loss}", snap_log.data_log_dir().display());
     }
     // The logs may still come back.
-    if !matches!(loss, Some(Loss::NoLog(_))) {
-        snap_log.mark_logs_complete()?;
+    if !matches!(loss, Some(Loss::NoLog(_) | Loss::ShortLog(_))) {
+        snap_log.mark_complete()?;
     }
     Ok(restored)
 }

@@ -19,7 +19,7 @@ use zabkeeper::common::net::reserved_port::Port;
 const AWAIT: &str = "await";
 /// Differences: ours also makes `initialize` where the server looks for it, and marks a directory
 /// that has had no log yet.
-const OUR_FILES: [&str; 2] = ["txnlogs/initialize", "txnlogs/version-2/awaitsFirstTxn"];
+const OUR_FILES: [&str; 2] = ["txnlogs/initialize", "data/version-2/startsAt.0"];
 
 /// A directory with configurations, for the scripts of one side.
 struct Home {

@@ -12,7 +12,7 @@ use zabkeeper::quorum::failover::avoided::Unreached;
 use zabkeeper::quorum::failover::silence::{self, Asking, VoterReport};
 use zabkeeper::quorum::failover::times::Times;
 use zabkeeper::quorum::guards::epoch::EpochGuards;
-use zabkeeper::quorum::guards::known_histories::{KnownHistories, VoterHistory};
+use zabkeeper::quorum::guards::known_histories::{KnownHistories, VoterHistory, Wait};
 use zabkeeper::quorum::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use zabkeeper::quorum::zab::election::{ElectionAction, ElectionView, OwnHistory, Rounds};
 use zabkeeper::quorum::zab::election_replies::{OwnElectionState, react};
@@ -294,7 +294,7 @@ impl Voter {
     }
 
     fn histories(&self) -> Vec<VoterHistory> {
-        self.known.of_other_voters(self.membership(), NOW + -1)
+        self.known.of_other_voters(self.membership(), Wait::Timed(NOW + -1))
     }
 
     fn membership(&self) -> &'static Arc<Membership> {

@@ -102,9 +102,9 @@ impl Others {
 /// This server, as it would answer `srvr`.
 pub(super) fn describe_self(process: &ProcessView) -> Server {
     let version = short_version(&version::full());
-    let changed_files = process.changed_files();
+    let (changed_files, notice) = (process.changed_files(), process.notice());
     let Some(server) = process.current_server.get().filter(|server| server.is_running()) else {
-        return Server { role: Role::Looking, version, changed_files, ..Server::default() };
+        return Server { role: Role::Looking, version, changed_files, notice, ..Server::default() };
     };
     let report = ServerReport::new(&server);
     Server {
@@ -114,6 +114,7 @@ pub(super) fn describe_self(process: &ProcessView) -> Server {
         clients: Some(report.connections as u64),
         tree: report.tree,
         changed_files,
+        notice,
         timings: timings(&server),
         admin: Some(admin_facts(&server)),
         ..Server::default()

@@ -13,7 +13,6 @@ use crate::common::config::{Configuration, ServerConfig, TlsSettings, TlsSide};
 use crate::common::os::disk_space::DiskSpace;
 use crate::persistence::VERSION_DIR;
 use crate::persistence::file_names::{is_log_file_name, is_snapshot_file_name};
-use crate::proto::Zxid;
 use crate::quorum::storage::epoch_files::StartEpochs;
 
 /// The permission bits of other users than the owner and its group.
@@ -35,7 +34,7 @@ pub(super) fn check(configuration: &Configuration, config_file: Option<&Path>) -
     }
     let snap_dir = server.data_dir.join(VERSION_DIR);
     if configuration.quorum.is_some() && snap_dir.is_dir() {
-        let epochs = StartEpochs::read(&snap_dir, Zxid(0));
+        let epochs = StartEpochs::check_numbers(&snap_dir);
         findings.extend(epochs.err().map(|problem| error(format!("an epoch file: {problem}"))));
     }
     if rustix::process::geteuid().is_root()

@@ -8,7 +8,7 @@ use super::server_directories::{ServerDirectories, name_of};
 use super::shell;
 use super::trial::{NewLog, Preparation, Trial};
 use crate::persistence::file_names::{ZxidFile, make_log_name};
-use crate::persistence::{FILE_HEADER_BYTES, PersistenceError, find_log_rest};
+use crate::persistence::{FILE_HEADER_BYTES, Loss, PersistenceError, find_log_rest};
 use crate::proto::Zxid;
 
 /// A history without the damage, and without what it needs.
@@ -73,6 +73,7 @@ impl Cut {
             let trial = Trial::run(place, &preparation);
             let restored = trial.restored.ok().filter(|_| trial.reached >= last)?;
             if restored.report.uncovered_snapshot_zxid.is_none() {
+                without.extend(outdated_mark(trial.loss));
                 return Some(Cut {
                     start: None,
                     end,
@@ -145,6 +146,7 @@ impl Cut {
                         && trial.reached >= contents.last_seen()
                         && contents.logs.last().is_some_and(|log| !log.ends_in_damage);
                     let start = Some(Start { snapshot: snapshot.path.clone(), new_log });
+                    without.extend(outdated_mark(trial.loss));
                     return is_whole.then_some(Cut {
                         start,
                         end,
@@ -229,6 +231,11 @@ impl SalvagedLogs {
         let new_log = NewLog { from: log.path.clone(), part: rest.place, to };
         Some(SalvagedLogs { new_log, later })
     }
+}
+
+/// The end mark, if it names transactions that the operator gives up.
+fn outdated_mark(loss: Option<Loss>) -> Option<PathBuf> {
+    if let Loss::ShortLog(mark) = loss? { Some(mark.path) } else { None }
 }
 
 /// The log in which a server looks for the transactions after this one.

@@ -16,7 +16,9 @@ use super::server::Server;
 use super::server_directories::{Role, ServerDirectories};
 use super::trial::{Preparation, RestoredTree, Trial};
 use super::unread::is_backup_folder;
-use crate::persistence::{LogSurvey, Loss, REPLACED_DIR, REPLACING_DIR, TrialChange};
+use crate::persistence::{
+    LogSurvey, Loss, REPLACED_DIR, REPLACING_DIR, TrialChange, read_lost_writes,
+};
 use crate::proto::Zxid;
 use crate::quorum::zab::epoch::EPOCH_MAX;
 use crate::user_process::User;
@@ -130,6 +132,9 @@ pub(super) fn examine(
     }
     verdict.findings.extend(contents.unread.findings.iter().cloned());
     check_epochs(place, trial, &mut verdict);
+    if let Some(text) = read_lost_writes(place.disk.as_ref(), &place.snap_dir()) {
+        verdict.add(Kind::LostWrites, text);
+    }
     if let Some((overruled, text)) = find_overruled(server) {
         verdict.add(Kind::OverruledMembers, text);
         if overruled.lacks_quorum {
@@ -221,12 +226,13 @@ fn check_system(place: &ServerDirectories, contents: &Contents, verdict: &mut Ve
 /// The server starts, but its data may still have faults.
 fn check_restored(server: &Server, tree: &RestoredTree, others: &Others, verdict: &mut Verdict) {
     let Server { place, contents, trial } = server;
-    let marked =
-        trial.loss.as_ref().filter(|it| matches!(it, Loss::Unsaved(_) | Loss::MissingSnapshot(_)));
+    let marked = trial.loss.as_ref().filter(|it| matches!(it, Loss::MissingSnapshot(_)));
+    let short = trial.loss.as_ref().filter(|it| matches!(it, Loss::ShortLog(_) | Loss::InDoubt(_)));
+    let short = short.filter(|_| place.log_dir().exists() && !contents.is_empty());
     if let Some(loss) = marked {
         verdict.add(Kind::MissingTransactions, loss.to_string());
         verdict.repair(others.help(Repair::Restore(None)));
-    } else if contents.last_seen() == Zxid(0) && !tree.has_data {
+    } else if contents.last_seen() == Zxid(0) && !tree.has_data && short.is_none() {
         return check_empty(server, others, verdict);
     }
     if !place.log_dir().exists() {
@@ -262,6 +268,8 @@ fn check_restored(server: &Server, tree: &RestoredTree, others: &Others, verdict
         );
         verdict.add(Kind::IncompleteTree, text);
         verdict.repair(others.help(Repair::Restore(None)));
+    } else if let Some(loss) = short {
+        report_short_log(place, loss, others, verdict);
     } else if place.log_dir().exists()
         && matches!(trial.loss, Some(Loss::NoLog(_)))
         && let Some(unlogged) = server.unlogged()
@@ -373,6 +381,30 @@ fn report_missing_log_dir(place: &ServerDirectories, verdict: &mut Verdict) {
     let text = format!("{dir} has no logs: everything after the newest snapshot is missing");
     verdict.add(Kind::MissingDirectory, text);
     verdict.repair(Repair::FindData);
+}
+
+/// The logs have had more, as the end mark tells.
+fn report_short_log(
+    place: &ServerDirectories,
+    loss: &Loss,
+    others: &Others,
+    verdict: &mut Verdict,
+) {
+    if let Others::Suffice(_) = others {
+        let text = "Its logs lack transactions that it had synced. The other members have everything, and \
+                    the leader sends it";
+        verdict.add(Kind::SnapshotOnly, text);
+        // Java's server would vote with these files.
+        if place.role == Role::Voter {
+            verdict.repair(Repair::StartLast);
+        }
+        return;
+    }
+    verdict.add(Kind::NoLog, loss.to_string());
+    verdict.repair(match others {
+        Others::TooFew(_) => others.help(Repair::FindLogs),
+        _ => Repair::FindLogs,
+    });
 }
 
 /// No log reaches the newest snapshot.

@@ -132,7 +132,7 @@ kinds! {
     StaleEpoch, "stale-epoch", Note;
     /// The data have newer members than the configuration files.
     OverruledMembers, "overruled-members", Note;
-    /// A file with an epoch holds no number.
+    /// A file with an epoch holds no number, or one that nothing confirms.
     UnreadableEpoch, "unreadable-epoch", Damage;
     /// The tree has another digest than the leader had.
     WrongTree, "wrong-tree", Damage;
@@ -146,6 +146,8 @@ kinds! {
     ForeignFiles, "foreign-files", Damage;
     /// Members have gone back to older files, and could elect a leader that lacks transactions.
     OlderFiles, "older-files", Doubt;
+    /// This server has given up committed transactions for a leader that lacks them.
+    LostWrites, "lost-writes", Doubt;
     /// This server would win elections, and remove transactions that a quorum has.
     FalseEpoch, "false-epoch", Damage;
 }

@@ -34,7 +34,11 @@ impl Unlogged {
                 return None;
             }
             Loss::NoLog(zxid) => *zxid,
-            Loss::Unsaved(_) | Loss::MissingSnapshot(_) | Loss::UnreadableSnapshot(_) => {
+            Loss::Unsaved(_)
+            | Loss::MissingSnapshot(_)
+            | Loss::UnreadableSnapshot(_)
+            | Loss::ShortLog(_)
+            | Loss::InDoubt(_) => {
                 return Some(Unlogged {
                     snapshot: trial.reached,
                     may_be_sent: false,

@@ -228,7 +228,8 @@ const FREE_PORT: &str = "End the process that has the port, or change the port i
     may be the server itself, started in another way.";
 const FREE_SPACE: &str = "Free disk space before the server starts. zkCleanup.sh removes logs and \
     snapshots that are not needed; never remove them by hand.";
-const CORRECT_EPOCH: &str = "Move the file away, and start the server while the others serve. If none \
+const CORRECT_EPOCH: &str = "A zabkeeper member repairs that by itself, if the others vote. Otherwise \
+    move the file away, and start the server while the others serve. If none \
     serves, write the highest number that the other members have in their file of this name into \
     acceptedEpoch. A missing currentEpoch is made from the last transaction.";
 

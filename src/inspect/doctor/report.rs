@@ -74,6 +74,11 @@ fn server_text(server: &Server, verdict: &Verdict) -> String {
         false => "ends before it reads any data. Without that fault it ",
     };
     lines.push(format!("  a start {obstacle}{}", what_a_start_does(server)));
+    if place.has_other_voters() && trial.restored.as_ref().is_err_and(|error| error.is_damage()) {
+        let text =
+            "  zabkeeper then repairs this member by itself, if the others can elect a leader";
+        lines.push(text.to_owned());
+    }
     for finding in &verdict.findings {
         let sign = finding.kind.severity().sign();
         lines.push(format!("  {sign} {}: {}", finding.kind.code(), finding.text));
@@ -96,7 +101,9 @@ fn what_a_start_does(server: &Server) -> String {
         (Err(_), _) => {
             return format!("fails, after it has read everything up to {}", trial.reached);
         }
-        (Ok(_), Some(Err(_))) => return "fails, because an epoch cannot be read".to_owned(),
+        (Ok(_), Some(Err(_))) => {
+            return "fails, because an epoch cannot be read, or is wrong".to_owned();
+        }
         (Ok(restored), _) => restored,
     };
     if trial.reached <= Zxid(0) {

@@ -169,7 +169,7 @@ impl Trial {
         let options = SnapLogOptions {
             trust_empty_snapshot: preparation.trusts_empty_snapshot
                 || place.config.storage.snapshot_trust_empty,
-            ..snap_log_options(&place.config.storage, place.role != Role::Observer)
+            ..snap_log_options(&place.config.storage)
         };
         let (mut reached, mut snapshot) = (Zxid::NONE, None);
         let mut loss = None;
@@ -177,7 +177,6 @@ impl Trial {
         let config = &place.config;
         let restored = FileTxnSnapLog::new(files, &config.data_log_dir, &config.data_dir, options)
             .and_then(|mut files| {
-                files.is_unsaved_fatal = place.role == Role::Standalone;
                 files.has_other_voters = place.has_other_voters();
                 let mut listen = |txn: ReplayedTxn<'_>| reached = reached.max(txn.zxid);
                 let restored = match place.why_no_tree {

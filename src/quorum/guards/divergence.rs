@@ -87,6 +87,8 @@ pub struct DivergenceState {
     /// Whether this server should ask for a snapshot when it becomes a learner.
     pub wants_snapshot: bool,
     abstentions: u32,
+    /// Whether the start has found that the tree contradicts its own snapshot.
+    pub has_wrong_tree: bool,
     /// Whether it did not stand in the last election.
     pub has_abstained: bool,
     /// Whether the last leader lacked some of this server's history.
@@ -106,6 +108,15 @@ impl DivergenceState {
     /// Called when the server leads or follows, so that it no longer needs a snapshot.
     pub fn history_accepted(&mut self) {
         self.wants_snapshot = false;
+        if std::mem::take(&mut self.has_wrong_tree) {
+            self.abstentions = 0;
+        }
+    }
+
+    /// Called at a start with such a tree. The server lets others lead for as long as they can.
+    pub fn starts_with_wrong_tree(&mut self) {
+        (self.has_wrong_tree, self.abstentions) = (true, u32::MAX);
+        self.differences += 1;
     }
 
     /// Called when the leader's tree has another digest after the same history. `is_confirmed` says

@@ -72,7 +72,9 @@ pub(crate) fn revoke_vote_for_stale_candidate(
 /// Makes a server without data repeat its vote regularly, because a voter counts as silent only if it is
 /// asked. If a short timer `is_running`, notifications do not restart it.
 pub(crate) fn keep_asking(rounds: &mut Rounds, others: &[VoterHistory], is_running: bool) {
-    let is_waiting = counts_as_empty(rounds) && others.iter().any(|it| !it.is_shown);
+    // A damaged server ignores the election of the others, so it has to ask for the outcome.
+    let is_damaged = rounds.own().has_lost_logs && rounds.init_zxid() == Zxid::NONE;
+    let is_waiting = is_damaged || counts_as_empty(rounds) && others.iter().any(|it| !it.is_shown);
     if is_waiting && rounds.phase() == Phase::Looking {
         rounds.limit_timeout(EMPTY_VOTER_ASK_MS);
         rounds.keep_running_timer();

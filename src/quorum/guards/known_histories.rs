@@ -3,10 +3,10 @@
 //! Any quorum has all committed transactions, unless one of its voters has lost its disk. So **a voter
 //! without data counts for a candidate only if no other voter may have more**. It withholds its vote
 //! ([`election`](super::election)), and a winner does not count it ([`epoch`](super::epoch)); either
-//! suffices if the other server is Java's. Java has no such rule.
+//! suffices if the other server is Java's. A voter that has [lost files](crate::storage::doubt) does the same.
+//! Java has no such rule.
 
-use std::collections::BTreeMap;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::common::millis::ElapsedMs;
 use crate::proto::{Epoch, ServerId, Zxid};
@@ -30,6 +30,15 @@ pub struct VoterHistory {
     pub is_shown: bool,
 }
 
+/// What ends the wait for a voter that has not shown its history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wait {
+    /// It stops, or has been silent since this time.
+    Timed(ElapsedMs),
+    /// Only a vote after this time.
+    ForVote(ElapsedMs),
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum LastNews {
     /// Nobody votes for less than it has. `None` if the vote says nothing about the voter's history; the
@@ -37,8 +46,12 @@ enum LastNews {
     Voted(Option<Candidate>, ElapsedMs),
     /// It still answers as the leader. Its `syncLimit` counts from this time.
     Leads(ElapsedMs),
-    /// It has stopped, or it can never lead.
+    /// It can never lead.
     CannotWin,
+    /// Its files are damaged, so its vote says nothing about them. The time is that of the first such vote.
+    Damaged(ElapsedMs),
+    /// It was heard, and now refuses connections.
+    Stopped,
     /// It refuses connections and was never heard, so it may be loading its data.
     NotListening,
 }
@@ -51,6 +64,8 @@ pub struct KnownHistories {
     /// The start of this server's first election, and what it has heard of each voter since.
     looking_since_ms: Option<ElapsedMs>,
     news: BTreeMap<ServerId, LastNews>,
+    /// The voters whose last vote has shown damaged files, even if they have stopped since.
+    pub(crate) damaged: BTreeSet<ServerId>,
 }
 
 impl KnownHistories {
@@ -80,8 +95,12 @@ impl KnownHistories {
             && !has_candidate
             && (!config.is_voter(sender) || config.weight(sender) == 0);
         let is_leading = vote.state == ServerState::Leading;
+        // A server that has never had a database has the epoch -1.
+        let is_damaged = is_looking && (vote.zxid, vote.peer_epoch) == (Zxid::NONE, Epoch(0));
         let news = match self.news.get(&sender).copied() {
             _ if cannot_win => LastNews::CannotWin,
+            Some(first @ LastNews::Damaged(_)) if is_damaged => first,
+            _ if is_damaged => LastNews::Damaged(now_ms),
             _ if bound.is_some() => LastNews::Voted(bound, now_ms),
             // A voter whose disk hangs cannot end its role, and would renew the wait with each answer.
             Some(first @ LastNews::Leads(_)) => first,
@@ -90,7 +109,9 @@ impl KnownHistories {
             _ => LastNews::Voted(None, now_ms),
         };
         self.note(sender, news);
-        if !has_candidate {
+        self.damaged.remove(&sender);
+        self.damaged.extend(is_damaged.then_some(sender));
+        if !has_candidate || is_damaged {
             return;
         }
         let end = if is_looking { vote.zxid } else { history_end(vote.peer_epoch, vote.zxid) };
@@ -105,16 +126,13 @@ impl KnownHistories {
     /// Called when nobody listens at a voter's election port. `was_heard` says whether this process has
     /// ever had a vote from it.
     pub fn refused(&mut self, sid: ServerId, was_heard: bool) {
-        self.note(sid, if was_heard { LastNews::CannotWin } else { LastNews::NotListening });
+        self.note(sid, if was_heard { LastNews::Stopped } else { LastNews::NotListening });
     }
 
-    /// The other voters that may have data. Of one that has stopped, or has shown no history since
-    /// `silent_since_ms`, only what was shown counts.
-    pub fn of_other_voters(
-        &self,
-        membership: &Membership,
-        silent_since_ms: ElapsedMs,
-    ) -> Vec<VoterHistory> {
+    /// The other voters that may have data. Of one for which the `wait` has ended, only what was shown counts.
+    pub fn of_other_voters(&self, membership: &Membership, wait: Wait) -> Vec<VoterHistory> {
+        let (Wait::Timed(silent_since_ms) | Wait::ForVote(silent_since_ms)) = wait;
+        let config = membership.committed();
         let unheard = self.looking_since_ms.map(|since_ms| LastNews::Voted(None, since_ms));
         // A new ensemble does not wait for members that have yet to start. Transactions of the epoch 0
         // are those of a standalone server that grows into an ensemble.
@@ -126,7 +144,14 @@ impl KnownHistories {
                     Some(bound.map_or(Zxid(i64::MAX), |it| history_end(it.peer_epoch, it.zxid)))
                 }
                 Some(LastNews::Leads(at_ms)) if at_ms > silent_since_ms => Some(Zxid(i64::MAX)),
-                _ => None,
+                // Empty voters must not take themselves for a new ensemble beside it.
+                Some(LastNews::Damaged(at_ms)) if at_ms > silent_since_ms || is_new => {
+                    Some(Zxid(i64::MAX))
+                }
+                Some(LastNews::CannotWin) => None,
+                // No quorum has needed a voter without weight.
+                _ if config.is_voter(sid) && config.weight(sid) == 0 => None,
+                _ => matches!(wait, Wait::ForVote(_)).then_some(Zxid(i64::MAX)),
             };
             let shown = self.shown.get(&sid).copied();
             let end = shown.max(possible).filter(|end| *end > Zxid(0))?;
@@ -148,22 +173,24 @@ impl KnownHistories {
     }
 }
 
-/// Why an empty voter waits for this one, and what ends the wait.
-impl fmt::Display for VoterHistory {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl VoterHistory {
+    /// Why a voter waits for this one, and what ends the wait.
+    pub fn explain(&self, wait: Wait) -> String {
+        const WAY_OUT: &str = "If it is lost for good, start an empty server with its id, or follow \
+                               'Majority lost' in the runbook";
         let VoterHistory { sid, end, is_shown } = self;
-        if *is_shown {
-            write!(
-                f,
-                "server {sid} has more than the candidate ({end}). If those data are lost for good, run \
-                 `zkServer.sh stop` on all servers, then start them"
-            )
-        } else {
-            write!(
-                f,
+        match wait {
+            _ if *is_shown => {
+                format!("server {sid} has more than the candidate ({end}). {WAY_OUT}")
+            }
+            Wait::Timed(_) => format!(
                 "server {sid} may have more than the candidate. The wait ends when that server votes, \
                  or after about syncLimit"
-            )
+            ),
+            Wait::ForVote(_) => format!(
+                "server {sid} may have more than the candidate. The wait ends only when that server \
+                 votes. {WAY_OUT}"
+            ),
         }
     }
 }
@@ -193,7 +220,7 @@ mod tests {
     }
 
     fn ends(known: &KnownHistories, silent_since_ms: i64) -> Vec<(i64, i64)> {
-        let others = known.of_other_voters(&membership(), ElapsedMs(silent_since_ms));
+        let others = known.of_other_voters(&membership(), Wait::Timed(ElapsedMs(silent_since_ms)));
         others.iter().map(|it| (it.sid.0, it.end.0)).collect()
     }
 
@@ -204,6 +231,20 @@ mod tests {
         assert_eq!((ends(&known, 9), ends(&known, 10)), (vec![(3, ANY)], vec![]));
         known.refused(ServerId(3), true);
         assert_eq!(ends(&known, 9), []);
+    }
+
+    #[test]
+    fn neither_time_nor_a_stop_nor_damaged_files_end_a_wait_for_a_vote() {
+        let awaited = |known: &KnownHistories, since_ms| {
+            let others = known.of_other_voters(&membership(), Wait::ForVote(ElapsedMs(since_ms)));
+            Vec::from_iter(others.iter().map(|it| it.end.0))
+        };
+        let mut known = after(&[(2, Looking, (2, 7))]);
+        assert_eq!((awaited(&known, 19), awaited(&known, 20)), (vec![7, ANY], vec![ANY, ANY]));
+        known.refused(ServerId(3), true);
+        assert_eq!(awaited(&known, 19), [7, ANY]);
+        assert_eq!(awaited(&after(&[(2, Looking, (2, 7)), (3, Looking, (3, -1))]), 19), [7, ANY]);
+        assert_eq!(awaited(&after(&[(2, Looking, (2, 7)), (3, Looking, (3, 0))]), 19), [7]);
     }
 
     #[test]

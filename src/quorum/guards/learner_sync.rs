@@ -14,6 +14,10 @@ use crate::zab::learner_sync::{LeaderPacket, LearnerAction, LearnerSync, Phase, 
 #[derive(Debug, Default)]
 pub struct SyncGuards {
     wants_snapshot: bool,
+    /// Whether the files are damaged. They may have more than the leader, so the promise must not count.
+    pub is_damaged: bool,
+    /// Whether nothing but a snapshot will do, because the files are damaged or the tree is wrong.
+    pub needs_snapshot: bool,
     /// Whether the leader lacks some of this server's history, according to the vote that elected it.
     is_ahead_of_leader: bool,
     cut: HistoryCut,
@@ -55,6 +59,10 @@ impl SyncGuards {
             && let Some(LearnerAction::SendAckEpoch { last_zxid, current_epoch }) =
                 actions.last_mut()
         {
+            if self.is_damaged {
+                *current_epoch = -1;
+            }
+            self.wants_snapshot |= self.needs_snapshot;
             // A promise that counts must not hide that this server has more than the leader.
             self.wants_snapshot &= !self.is_ahead_of_leader || *current_epoch == -1;
             if self.wants_snapshot {
@@ -77,7 +85,11 @@ impl SyncGuards {
                 core.on_packet(LeaderPacket::Snap(Zxid(0)), &mut Vec::new())?;
                 actions.push(LearnerAction::LoadNothing);
             }
-            LeaderPacket::Trunc(_) if self.wants_snapshot => return Err(core.unexpected("TRUNC")),
+            // The promise of the next connection does not count, and so can ask for the snapshot.
+            LeaderPacket::Diff(_) if self.needs_snapshot => return Err(core.unexpected("DIFF")),
+            LeaderPacket::Trunc(_) if self.wants_snapshot || self.needs_snapshot => {
+                return Err(core.unexpected("TRUNC"));
+            }
             LeaderPacket::Trunc(zxid) => {
                 core.on_packet(packet, &mut Vec::new())?;
                 self.cut.ask(zxid);

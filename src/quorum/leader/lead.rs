@@ -27,7 +27,7 @@ use crate::peer::quorum_peer_thread::{RoleResult, restored_alone};
 use crate::persistence::PersistenceError;
 use crate::proto::Zxid;
 use crate::server::running_server::NotStarted;
-use crate::storage::lost_logs;
+use crate::storage::doubt;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::epoch::StateSummary;
 
@@ -41,6 +41,10 @@ pub fn lead(
     let taken_ms = peer.state().end_election(peer.metrics());
     log::info!("LEADING - LEADER ELECTION TOOK - {taken_ms} MS");
     peer.set_zab_state(ZabState::Discovery);
+    if !peer.may_lead_with_its_tree() {
+        return Ok((database, Outcome::Abandoned));
+    }
+    doubt::record(peer.epochs(), &database.snap_log)?;
     let has_changed_tree = database.kill_dead_sessions()?; // `loadData`
     database.db.tree_mut().begin_comparing();
 
@@ -98,7 +102,7 @@ fn lead_with(
             return Ok((database, Outcome::NoQuorum { has_timed_out, is_unreached }));
         }
     };
-    if let Err(error) = lost_logs::end(leader.peer().epochs(), &database.snap_log) {
+    if let Err(error) = doubt::end(leader.peer().epochs(), &database.snap_log) {
         shut_down(leader, &mut acceptor, &error.to_string());
         return Err(error.into());
     }

@@ -8,6 +8,7 @@
 //! An error of the leader ends only the connection, also if the log cannot be cut as it asks.
 
 mod dial;
+mod given_up;
 mod store_snapshot;
 
 use std::io;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::failover::LearnerFailover;
+use super::guards::own_data::OwnData;
 use super::guards::tree_check::{ToLeader, TreeCheck, TreeDiffers};
 use super::leader_link::{LeaderLink, LearnerSender};
 use super::leader_packet;
@@ -40,7 +42,7 @@ use crate::peer::config_writer::ConfigWriter;
 use crate::peer::failover::client_hold;
 use crate::peer::peer_state::{SyncMode, ZabState};
 use crate::peer::quorum_peer::QuorumPeer;
-use crate::peer::quorum_peer_thread::{RoleResult, restored_alone};
+use crate::peer::quorum_peer_thread::{RoleResult, restored_alone, standalone_data};
 use crate::persistence::PersistenceError;
 use crate::proto::quorum::{LearnerInfo, QuorumPacket};
 use crate::proto::{Epoch, ServerId, TxnLogEntry, Zxid};
@@ -48,7 +50,7 @@ use crate::server::answer::audit_helper::add_deleted_ephemerals;
 use crate::server::audit::AuditLines;
 use crate::server::state::count_writes::CountWrites;
 use crate::server::state::zk_database::ZkDatabase;
-use crate::storage::lost_logs;
+use crate::storage::doubt;
 use crate::storage::quorum_database::{DatabaseError, QuorumDatabase};
 use crate::verifier::QuorumVerifier;
 use crate::zab::learner_sync::{
@@ -82,6 +84,12 @@ enum FollowError {
          snapshot from its leader, for which it asks next"
     )]
     Truncate(DatabaseError),
+    /// A cut would leave no complete copy of them, so the learner asks for a snapshot next.
+    #[error("the leader asks to cut off committed transactions, up to {0}")]
+    CutsCommitted(Zxid),
+    /// The process ends.
+    #[error("the leader's tree lacks the znodes that this server had as a standalone server")]
+    StandaloneData,
     /// An observer without a log cannot cut its state in memory. It restarts from its files, which
     /// are older.
     #[error("there is no log to cut to {0}; restarting from the last snapshot")]
@@ -132,7 +140,7 @@ impl From<PersistenceError> for FollowError {
 /// Learns from `master`, or else from the leader of the current vote, until the role ends. Returns
 /// the database with the log closed.
 ///
-/// Errors end the process: the disk has failed, or this server alone was restored from a backup.
+/// Errors end the process: the disk has failed, or this server alone has a backup's or a standalone server's data.
 pub(super) fn learn(
     peer: &Arc<QuorumPeer>,
     election: &FastLeaderElection,
@@ -148,6 +156,7 @@ pub(super) fn learn(
         writer: None,
         phase: Phase::Joining(Box::new(database)),
         tree_is_ahead: false,
+        own_data: OwnData::default(),
         connected: None,
         is_synced: false,
         failover: LearnerFailover::new(peer, election, kind),
@@ -164,6 +173,7 @@ pub(super) fn learn(
     let ended = learner.shutdown();
     match result {
         Err(FollowError::Disk(error)) => Err(error.into()),
+        Err(FollowError::StandaloneData) => Err(standalone_data(peer)),
         // A quorum has connected to this leader, and none of its members was restored.
         Err(FollowError::Protocol(LearnerSyncError::EpochTooLow { epoch, .. }))
             if peer.epochs().is_just_restored() && epoch < peer.epochs().current_epoch() =>
@@ -184,6 +194,7 @@ struct Learner<'a> {
     phase: Phase,
     /// Whether the tree holds a leader's snapshot that is not on the disk yet.
     tree_is_ahead: bool,
+    own_data: OwnData,
     connected: Option<Connected>,
     is_synced: bool,
     /// `None` with `failover=java`.
@@ -447,12 +458,14 @@ impl Learner<'_> {
             }
             LearnerAction::Truncate(zxid) => {
                 self.peer.note_log_lost();
+                self.note_own_data()?;
                 log::warn!("Truncating log to get in sync with the leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Trunc);
                 self.truncate(zxid)?;
             }
             LearnerAction::LoadSnapshot(zxid) => {
                 self.peer.note_log_lost();
+                self.note_own_data()?;
                 log::info!("Getting a snapshot from leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Snap);
                 self.tree_is_ahead = true;
@@ -460,6 +473,7 @@ impl Learner<'_> {
             }
             LearnerAction::LoadNothing => {
                 self.peer.note_log_lost();
+                self.note_own_data()?;
                 log::info!("Getting the whole history from the leader");
                 self.tree_is_ahead = true;
                 self.database().start_from_nothing()?;
@@ -481,7 +495,7 @@ impl Learner<'_> {
                 log::info!("Set the current epoch to {epoch}");
             }
             LearnerAction::SendAck(zxid) => {
-                lost_logs::end(self.peer.epochs(), &self.database().snap_log)?;
+                doubt::end(self.peer.epochs(), &self.database().snap_log)?;
                 self.peer.state().set_sync_mode(SyncMode::None);
                 self.connected().link.send_acks([zxid]);
                 log::info!("Sent ack to leader with zxid {zxid}");
@@ -587,6 +601,10 @@ impl Learner<'_> {
     }
 
     fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {
+        if let Some((own, _)) = self.lost_writes(zxid) {
+            self.peer.history_refused();
+            return Err(FollowError::CutsCommitted(own));
+        }
         let cut = self.database().truncate_log(zxid);
         if matches!(cut, Err(DatabaseError::CannotTruncate(_))) {
             if self.kind == (LearnerKind::Observer { has_log: false }) {

@@ -111,7 +111,7 @@ impl ElectionPeer for QuorumPeer {
     }
 
     fn awaited_histories(&self) -> Vec<VoterHistory> {
-        let is_empty = self.epochs().current_epoch() == Epoch(0) || self.epochs().has_lost_logs();
+        let is_empty = self.epochs().current_epoch() == Epoch(0) || self.epochs().doubt().is_some();
         if is_empty { self.other_histories() } else { Vec::new() }
     }
 

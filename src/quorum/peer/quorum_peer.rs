@@ -105,6 +105,12 @@ pub struct QuorumPeer {
     pub(super) is_stepping_down: AtomicBool,
     pub(super) voter_reports: Mutex<VoterReports>,
     pub(super) known_histories: Mutex<KnownHistories>,
+    /// Whether writes may have been committed without this server before its process started.
+    pub(super) may_have_missed_writes: AtomicBool,
+    /// Whether the files were damaged when the last election began.
+    pub(super) is_damaged: AtomicBool,
+    /// The last transaction that this process has served.
+    pub(super) served_txn: Mutex<Option<Zxid>>,
     pub(super) pauses: Mutex<Pauses>,
     pub(super) memory: Mutex<RoleMemory>,
     early_listeners: EarlyListeners,
@@ -152,6 +158,9 @@ impl QuorumPeer {
             is_stepping_down: AtomicBool::new(false),
             voter_reports: Mutex::new(Rank::Leaf, VoterReports::new()),
             known_histories: Mutex::new(Rank::Leaf, KnownHistories::default()),
+            may_have_missed_writes: AtomicBool::new(false),
+            is_damaged: AtomicBool::new(false),
+            served_txn: Mutex::new(Rank::Leaf, None),
             pauses: Mutex::new(Rank::Leaf, Pauses::default()),
             memory: Mutex::new(Rank::Leaf, RoleMemory::default()),
             early_listeners: EarlyListeners::new(),

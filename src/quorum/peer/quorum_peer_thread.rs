@@ -13,6 +13,7 @@
 //! - Read-only clients see no transaction that this server has only logged. Java shows its whole log.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crossbeam_channel::bounded;
@@ -31,7 +32,6 @@ use crate::proto::{Epoch, Zxid};
 use crate::server::running_server::Service;
 use crate::server::state::changed_files::{CHECK_INTERVAL, SCRIPT_TIME};
 use crate::server::state::zk_database::ZkDatabase;
-use crate::storage::lost_logs;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::election::OwnHistory;
 use crate::zab::{ServerState, Vote};
@@ -72,19 +72,33 @@ pub type RoleResult = Result<(QuorumDatabase, Outcome), CriticalError>;
 /// Ends a member that was restored from a backup while the others were not. If it stayed, it would win
 /// the next election by its epoch.
 pub(crate) fn restored_alone(peer: &QuorumPeer) -> CriticalError {
-    let mut dirs = vec![&peer.config().data_dir, &peer.config().data_log_dir];
-    dirs.dedup();
-    let dirs: Vec<String> =
-        dirs.iter().map(|dir| dir.join(VERSION_DIR).display().to_string()).collect();
     let text = format!(
         "This server was restored from a backup, and its ensemble was not. No data were changed. To \
          rejoin, empty {} and start this server, but only while the others serve. It then gets \
          everything from its leader. To go back to the backup, stop all members and restore all of \
          them. If you have, and `restore` printed different zxids, copy the restored data of one \
          member to the others",
-        dirs.join(" and ")
+        version_dirs(peer)
     );
     CriticalError::new(ExitCode::UnableToAccessDatadir, text)
+}
+
+/// Ends a former standalone server whose ensemble has begun without its znodes.
+pub(crate) fn standalone_data(peer: &QuorumPeer) -> CriticalError {
+    let text = format!(
+        "This server has the znodes of a standalone server, and its ensemble has begun without them. No \
+         data were changed. To keep them, stop the other members, move their version-2 away, and start this \
+         server first. To give them up, move {} away, and start this server",
+        version_dirs(peer)
+    );
+    CriticalError::new(ExitCode::UnableToAccessDatadir, text)
+}
+
+fn version_dirs(peer: &QuorumPeer) -> String {
+    let mut dirs = vec![&peer.config().data_dir, &peer.config().data_log_dir];
+    dirs.dedup();
+    let dirs = dirs.iter().map(|dir| dir.join(VERSION_DIR).display().to_string());
+    Vec::from_iter(dirs).join(" and ")
 }
 
 /// Starts the thread. It ends when `peer`'s shutdown is requested, with the log closed.
@@ -128,6 +142,7 @@ fn run(
     log::debug!("Starting quorum peer");
     let _pause_watch = super::failover::client_hold::watch_pauses(peer).transpose()?;
     peer.server_slot().set_own_files(database.snap_log.own_files());
+    peer.note_loaded(&database);
     let mut has_log = peer.is_sync_enabled();
     // The last transaction that this process has served. After a start nothing tells what is committed.
     let mut committed = None;
@@ -169,6 +184,8 @@ fn run(
         }
         if peer.state().zab_state() == ZabState::Broadcast {
             committed = Some(database.db.last_processed_zxid());
+            let last_txn = database.db.tree().last_txn_zxid();
+            peer.set_served_txn(last_txn);
         }
         if !has_log && peer.is_sync_enabled() {
             // A promoted observer reloads from disk before it reads the logged members.
@@ -237,11 +254,26 @@ fn run_election(
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
     let start = election_start(peer, &database, committed);
-    if !peer.config().connections.readonlymode_enabled {
+    peer.is_damaged.store(database.is_damaged(), Ordering::Relaxed);
+    let has_tree = !database.is_damaged() && !peer.divergence().has_wrong_tree;
+    if !peer.config().connections.readonlymode_enabled || !has_tree {
         let mut checked = Ok(());
         look_for_leader(peer, &**roles, start, &mut || {
             if checked.is_ok() {
                 checked = database.check_files();
+            }
+            if let Some(damage) = database.snap_log.damage.as_ref()
+                && peer.are_too_many_damaged()
+            {
+                let why = format!(
+                    "{damage}. Too many voters have damaged files to elect a leader. To see all damage and \
+                     the right repair, run zabkeeper doctor on the configurations of all members"
+                );
+                peer.listener().notify_stopping(
+                    &thread_name(peer),
+                    ExitCode::UnexpectedError,
+                    &why,
+                );
             }
         });
         checked?;
@@ -274,15 +306,15 @@ fn election_start(
 ) -> ElectionStart {
     let is_candidate = peer.divergence.lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
-        _ if lost_logs::is_certain(peer.epochs(), &database.snap_log) => (Zxid::NONE, Epoch(0)),
+        _ if database.is_damaged() => (Zxid::NONE, Epoch(0)),
         true => (database.last_logged_zxid(), peer.epochs().current_epoch()),
         false => (Zxid(0), Epoch(0)),
     };
     let is_last_resort = peer.settings().maintenance.leader_priority == LeaderPriority::LastResort;
+    let has_lost_logs = peer.epochs().doubt().is_some();
     let mut memory = peer.memory.lock();
     let (yields, silent) = memory.elects();
     let learner_type = peer.membership().learner_type();
-    let has_lost_logs = peer.epochs().has_lost_logs();
     let has_data = current_epoch > Epoch(0) && !has_lost_logs;
     ElectionStart {
         own: OwnHistory {

@@ -89,6 +89,14 @@ impl QuorumPeer {
             let differences = peer.upgrade()?.divergence().differences;
             (differences > 0).then_some(MetricValue::Integer(differences))
         });
+        let peer: Weak<QuorumPeer> = Arc::downgrade(self);
+        self.metrics().gauges.register("lost_writes", move || {
+            peer.upgrade()?
+                .server_slot()
+                .own_files()?
+                .lost_writes()
+                .map(|_| MetricValue::Integer(1))
+        });
     }
 }
 

@@ -8,7 +8,8 @@
 //! Deliberate differences at the start (ZOOKEEPER-1653, 2307, 4269): a crash between logging a
 //! transaction, writing `currentEpoch` and writing `acceptedEpoch` leaves files that disagree. Java
 //! refuses to start with some of them. This server raises the lower value, because the logged
-//! transactions came from a leader whose epoch a quorum had accepted.
+//! transactions came from a leader whose epoch a quorum had accepted. An epoch that neither the other file
+//! nor the data confirm is [evidence](super::doubt) of damage, and never votes.
 //!
 //! The empty file `copiedTree` is our own, and Java ignores it. It says that this tree was copied
 //! from a leader whose tree no quorum had confirmed, so it proves nothing when trees are compared.
@@ -20,16 +21,27 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use super::number_file::{self, TMP_EXTENSION, at, check_temporary_name};
 use crate::common::os::atomic_file::sync_dir;
+use crate::common::sync::{Mutex, Rank};
 use crate::common::thread;
 use crate::persistence::file_names::{SNAPSHOT_FILE_PREFIX, sort_data_dir};
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::restored_at;
 use crate::proto::{Epoch, Zxid};
 use crate::storage::guards::activated_config::ActivatedConfig;
+use crate::zab::epoch::EPOCH_MAX;
 
 const CURRENT_EPOCH_FILE: &str = "currentEpoch";
 const ACCEPTED_EPOCH_FILE: &str = "acceptedEpoch";
 const COPIED_TREE_FILE: &str = "copiedTree";
+
+/// Why a member may lack something that it has acknowledged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Doubt {
+    /// No log reaches its snapshot, as is usual in Java's directories. It counts as empty.
+    Possible,
+    /// Its files prove a loss.
+    Evidence,
+}
 
 /// The two epochs of a server. Only the peer's thread writes them; any thread may read them.
 pub struct EpochFiles {
@@ -41,7 +53,11 @@ pub struct EpochFiles {
     stored: Epoch,
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
-    has_lost_logs: AtomicBool,
+    doubt: Mutex<Option<Doubt>>,
+    /// Whether the files may differ from the values here until the doubt ends.
+    is_untrusted: bool,
+    /// Whether the start has found both files, and the epoch of a leader that this server has had.
+    has_returned: bool,
     activated_config: ActivatedConfig,
     /// The epoch of the restore that made the directory.
     restored: Option<Epoch>,
@@ -50,20 +66,39 @@ pub struct EpochFiles {
 impl EpochFiles {
     /// Reads the files in `snap_dir`, and creates or repairs them by the last logged zxid.
     ///
-    /// Errors: a file holds no number, or cannot be read or written.
+    /// Errors: a file holds no number, or cannot be read or written, or the two contradict each other.
     pub fn load(snap_dir: &Path, last_logged: Zxid) -> io::Result<EpochFiles> {
-        let StartEpochs { current, accepted, restored } = StartEpochs::read(snap_dir, last_logged)?;
+        let start = StartEpochs::read(snap_dir, last_logged)?;
+        let StartEpochs { current, accepted, .. } = start;
         match (current.in_file, accepted.in_file) {
             (None, None) => create(snap_dir, current.at_start, accepted.at_start)?,
             _ => repair(snap_dir, last_logged, current, accepted)?,
         }
+        EpochFiles::new(snap_dir, &start)
+    }
+
+    /// For a member with damaged files. Changes none.
+    pub(super) fn untrusted(
+        snap_dir: &Path,
+        start: &StartEpochs,
+        last_logged: Zxid,
+    ) -> io::Result<EpochFiles> {
+        let epochs = EpochFiles { is_untrusted: true, ..EpochFiles::new(snap_dir, start)? };
+        epochs.fall_back_to(last_logged, Doubt::Evidence);
+        Ok(epochs)
+    }
+
+    fn new(snap_dir: &Path, start: &StartEpochs) -> io::Result<EpochFiles> {
+        let StartEpochs { current, accepted, restored, .. } = *start;
         Ok(EpochFiles {
             snap_dir: snap_dir.to_owned(),
             current: AtomicI64::new(current.at_start.0),
             accepted: AtomicI64::new(accepted.at_start.0),
             stored: current.at_start,
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
-            has_lost_logs: AtomicBool::new(false),
+            doubt: Mutex::new(Rank::Leaf, None),
+            is_untrusted: false,
+            has_returned: current.in_file > Some(Epoch(0)) && !start.is_just_restored(),
             activated_config: ActivatedConfig::load(snap_dir)?,
             restored,
         })
@@ -106,9 +141,9 @@ impl EpochFiles {
     /// Called at a start without the logs after `snapshot`. `currentEpoch` promises the history that its
     /// epoch began with, and would win against a voter that has more. The file stays as it is, because
     /// the logs may come back.
-    pub(super) fn fall_back_to(&self, snapshot: Zxid) {
+    pub(super) fn fall_back_to(&self, snapshot: Zxid, doubt: Doubt) {
         self.current.fetch_min(snapshot.epoch().0.max(0), Ordering::AcqRel);
-        self.has_lost_logs.store(true, Ordering::Release);
+        *self.doubt.lock() = Some(doubt);
     }
 
     /// The epoch in the file, which is later than the current one after a loss of logs.
@@ -121,13 +156,23 @@ impl EpochFiles {
         self.current.fetch_max(epoch.min(self.stored).0, Ordering::AcqRel);
     }
 
-    /// Whether this server has started without its logs, and has had no leader since.
-    pub fn has_lost_logs(&self) -> bool {
-        self.has_lost_logs.load(Ordering::Acquire)
+    /// What the start has found, until this server has a leader's history.
+    pub fn doubt(&self) -> Option<Doubt> {
+        *self.doubt.lock()
     }
 
-    pub(super) fn take_lost_logs(&self) -> bool {
-        self.has_lost_logs.swap(false, Ordering::AcqRel)
+    pub(super) fn end_doubt(&self) -> io::Result<()> {
+        if self.is_untrusted {
+            write(&self.snap_dir, ACCEPTED_EPOCH_FILE, self.accepted_epoch().0)?;
+            write(&self.snap_dir, CURRENT_EPOCH_FILE, self.current_epoch().0)?;
+        }
+        *self.doubt.lock() = None;
+        Ok(())
+    }
+
+    /// Whether this process has started with the data of a former member, and not with new or restored ones.
+    pub(crate) fn has_returned(&self) -> bool {
+        self.has_returned
     }
 
     /// The newest configuration that is known to be committed.
@@ -166,12 +211,14 @@ impl EpochFiles {
 }
 
 /// The epochs with which a server starts. Reading them changes no file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StartEpochs {
     /// `currentEpoch`.
     pub current: StartEpoch,
     /// `acceptedEpoch`.
     pub accepted: StartEpoch,
+    /// What is wrong with the files, if no crash explains it.
+    pub(super) fault: Option<String>,
     restored: Option<Epoch>,
 }
 
@@ -197,24 +244,65 @@ impl StartEpochs {
         self.restored == Some(self.current.at_start)
     }
 
-    /// Reads the files in `snap_dir`. Errors: a file holds no number, or cannot be read.
+    /// Whether `currentEpoch` is missing, and may have been later than the data show.
+    pub(super) fn lacks_current(&self) -> bool {
+        self.current.in_file.is_none()
+            && self.accepted.at_start > self.current.at_start.max(Epoch(0))
+    }
+
+    /// Reads the files in `snap_dir`. Errors: a file holds no number, or cannot be read, or the two
+    /// contradict each other.
     pub fn read(snap_dir: &Path, last_logged: Zxid) -> io::Result<StartEpochs> {
-        for name in [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] {
-            check_temporary_name(snap_dir, name)?;
+        let epochs = StartEpochs::read_leniently(snap_dir, last_logged)?;
+        match epochs.fault {
+            Some(fault) => Err(io::Error::new(ErrorKind::InvalidData, fault)),
+            None => Ok(epochs),
         }
+    }
+
+    /// Fails if a file holds no number, or cannot be read. For callers that do not know the data.
+    pub fn check_numbers(snap_dir: &Path) -> io::Result<()> {
+        StartEpochs::read(snap_dir, Zxid::new(EPOCH_MAX, 0)).map(drop)
+    }
+
+    /// Like [`read`](Self::read), but a wrong content is a `fault`, and the data stand in for it.
+    pub(super) fn read_leniently(snap_dir: &Path, last_logged: Zxid) -> io::Result<StartEpochs> {
+        let mut fault = None;
+        let mut read_epoch = |name| {
+            check_temporary_name(snap_dir, name)?;
+            match read(snap_dir, name) {
+                Err(error) if error.kind() == ErrorKind::InvalidData => {
+                    fault.get_or_insert(error.to_string());
+                    Ok(None)
+                }
+                number => number.map(|number| number.map(Epoch)),
+            }
+        };
+        let (current, accepted) =
+            (read_epoch(CURRENT_EPOCH_FILE)?, read_epoch(ACCEPTED_EPOCH_FILE)?);
         let epoch_of_zxid = last_logged.epoch();
-        let in_file = read(snap_dir, CURRENT_EPOCH_FILE)?.map(Epoch);
         let left_over = read(snap_dir, &format!("{CURRENT_EPOCH_FILE}{TMP_EXTENSION}"));
+        // `acceptedEpoch` is always written first, and is never lower than an epoch in the data.
+        let confirmed = accepted.unwrap_or(epoch_of_zxid).max(epoch_of_zxid);
+        let is_unconfirmed = current > Some(confirmed.max(Epoch(0)));
+        if let Some(current) = current.filter(|_| is_unconfirmed) {
+            fault.get_or_insert(format!(
+                "In {}, currentEpoch is {current}, but acceptedEpoch and the data reach only the epoch \
+                 {confirmed}. No crash explains that",
+                snap_dir.display()
+            ));
+        }
         // An unreadable temporary file is from an unfinished write.
-        let at_start = start_epoch(in_file, left_over.ok().flatten().map(Epoch), epoch_of_zxid);
-        let current = StartEpoch { in_file, at_start };
-        let in_file = read(snap_dir, ACCEPTED_EPOCH_FILE)?.map(Epoch);
-        let at_start = in_file.unwrap_or(epoch_of_zxid).max(current.at_start);
-        let accepted = StartEpoch { in_file, at_start };
+        let at_start = match is_unconfirmed {
+            true => epoch_of_zxid,
+            false => start_epoch(current, left_over.ok().flatten().map(Epoch), epoch_of_zxid),
+        };
+        let current = StartEpoch { in_file: current, at_start };
+        let accepted = StartEpoch { in_file: accepted, at_start: confirmed.max(at_start) };
         ActivatedConfig::read(snap_dir)?;
         let restored =
             restored_at(&RealDisk, snap_dir).map_err(io::Error::other)?.map(|last| last.epoch());
-        Ok(StartEpochs { current, accepted, restored })
+        Ok(StartEpochs { current, accepted, fault, restored })
     }
 }
 
@@ -381,7 +469,8 @@ mod tests {
     fn missing_files_are_made_from_the_log() {
         check([None, None, None], 0, Some((0, 0)));
         check([None, None, None], 5, Some((5, 5)));
-        check([Some("6"), None, None], 5, Some((6, 6)));
+        check([Some("5"), None, None], 5, Some((5, 5)));
+        check([None, None, Some("5")], 5, Some((5, 5)));
     }
 
     #[test]
@@ -399,6 +488,8 @@ mod tests {
     fn damaged_files_stop_the_start() {
         check([Some(""), None, Some("3")], 3, None);
         check([Some("3"), None, Some("x")], 3, None);
+        check([Some("3"), None, Some("1")], 1, None);
+        check([Some("6"), None, None], 5, None);
     }
 
     #[test]

@@ -15,15 +15,14 @@
 //!   leaves them in place, so a restart brings back transactions that the leader had removed.
 //! - Java keeps a proposed configuration in a file beside `zoo.cfg`, and forgets it at the second
 //!   start, or if it cannot write there.
-//! - A voter refuses to start if its log ends before an unreadable snapshot. It lacks transactions
-//!   that it has acknowledged, and a quorum that counts on it could lose them. An observer
-//!   acknowledges nothing, so it goes on, and the leader sends it the rest.
+//! - If the files are damaged and others vote, the tree stays empty until a leader has sent its
+//!   snapshot; see [`doubt`](super::doubt).
 
 use std::io::{self, BufRead, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::common::config::{LearnerType, ServerConfig};
+use crate::common::config::ServerConfig;
 use crate::common::os::allocator::return_freed_memory;
 use crate::common::time;
 use crate::membership::CurrentMembership;
@@ -73,6 +72,8 @@ pub struct QuorumDatabase {
     metrics: Arc<ServerMetrics>,
     /// The start of the last epoch that this server has led, and the last transaction before it.
     led_epoch: Option<(Zxid, Zxid)>,
+    /// Only until the first role.
+    pub(crate) loaded: LoadedTree,
 }
 
 /// The database while a thread of a role owns its log.
@@ -89,13 +90,18 @@ impl LentDatabase {
     pub fn give_back(self, snap_log: FileTxnSnapLog) -> QuorumDatabase {
         let LentDatabase { db, membership, config, metrics, led_epoch } = self;
         let checker = FileChecker::new(&db, &config.storage, Arc::clone(&metrics));
-        QuorumDatabase { db, snap_log, checker, membership, config, metrics, led_epoch }
+        let loaded = LoadedTree::default();
+        QuorumDatabase { db, snap_log, checker, membership, config, metrics, led_epoch, loaded }
     }
 }
 
-/// Whether a lost end of the log prevents the start; see the module's documentation.
-pub fn is_lost_tail_fatal(membership: &Membership) -> bool {
-    membership.learner_type() == LearnerType::Participant
+/// What the start has found in the tree.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LoadedTree {
+    /// It contradicts the digests that zabkeeper has written for it.
+    pub is_wrong: bool,
+    /// It names only one voter, so no transaction was committed without that one.
+    pub had_one_voter: bool,
 }
 
 impl QuorumDatabase {
@@ -106,13 +112,21 @@ impl QuorumDatabase {
         metrics: &Arc<ServerMetrics>,
         membership: &CurrentMembership,
     ) -> Result<QuorumDatabase, PersistenceError> {
-        snap_log.is_unsaved_fatal = false;
         snap_log.has_other_voters = membership.load().has_other_voters();
         let mut committed = CommittedLog::new(commit_log_count(config));
-        let (mut tree, sessions) = load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed)?;
+        let (mut tree, sessions, is_wrong) =
+            match load(&mut snap_log, config, metrics, WHOLE_LOG, &mut committed) {
+                Err(error) if error.is_damage() && snap_log.has_other_voters => {
+                    snap_log.damage = Some(format!("Unable to load database on disk: {error}"));
+                    (empty_tree(config), Sessions::new(), false)
+                }
+                loaded => loaded?,
+            };
+        let members = tree.node(CONFIG_NODE).and_then(|node| node.data()).unwrap_or_default();
+        let had_one_voter = String::from_utf8_lossy(members).matches(":participant").count() == 1;
         refresh_config_node(&mut tree, &membership.load(), config, metrics);
         let db = Arc::new(ZkDatabase::new(tree, sessions).with_committed_log(committed));
-        Ok(QuorumDatabase {
+        let database = QuorumDatabase {
             checker: FileChecker::new(&db, &config.storage, Arc::clone(metrics)),
             db,
             snap_log,
@@ -120,7 +134,13 @@ impl QuorumDatabase {
             config: Arc::clone(config),
             metrics: Arc::clone(metrics),
             led_epoch: None,
-        })
+            loaded: LoadedTree { is_wrong, had_one_voter },
+        };
+        if database.snap_log.is_new() && !database.snap_log.has_other_voters {
+            // The first snapshot had no members yet. A later start must see that this voter was alone.
+            database.save()?;
+        }
+        Ok(database)
     }
 
     /// The newest configuration in the log or the snapshot, if it is newer than the active one:
@@ -193,6 +213,9 @@ impl QuorumDatabase {
     /// Applies the transactions that are in the log but not in the tree (Java:
     /// `fastForwardDataBase`). Call it while no role uses the database. Closes the log.
     pub fn fast_forward(&mut self) -> Result<Zxid, PersistenceError> {
+        if self.is_damaged() {
+            return Ok(self.last_logged_zxid());
+        }
         self.snap_log.close()?;
         let (mut tree, mut sessions) = self.take();
         let before = tree.last_processed_zxid();
@@ -216,6 +239,11 @@ impl QuorumDatabase {
             );
         }
         Ok(after)
+    }
+
+    /// Whether the files are of no use, so that only a leader's snapshot helps.
+    pub fn is_damaged(&self) -> bool {
+        self.snap_log.damage.is_some()
     }
 
     /// See [`FileChecker::check`].
@@ -258,8 +286,12 @@ impl QuorumDatabase {
         // Other files must not vote with this server's epochs. The next start judges them.
         self.snap_log.own_files().check()?;
         self.clear();
+        if self.is_damaged() {
+            self.show_config();
+            return Ok(self.last_logged_zxid());
+        }
         let mut committed = CommittedLog::new(commit_log_count(&self.config));
-        let (mut tree, sessions) =
+        let (mut tree, sessions, _) =
             load(&mut self.snap_log, &self.config, &self.metrics, last, &mut committed)?;
         let membership = self.membership.load();
         refresh_config_node(&mut tree, &membership, &self.config, &self.metrics);
@@ -270,9 +302,7 @@ impl QuorumDatabase {
 
     /// Clears the state in memory.
     pub fn clear(&mut self) {
-        let mut tree = DataTree::new(tree_options(&self.config.data));
-        tree.set_last_processed_zxid(Zxid(0));
-        self.db.replace(tree, Sessions::new());
+        self.db.replace(empty_tree(&self.config), Sessions::new());
     }
 
     /// Removes everything after `zxid` from the log and from the tree (Java: `truncateLog`).
@@ -286,12 +316,15 @@ impl QuorumDatabase {
         self.snap_log.close()?;
         match self.snap_log.truncate_history(zxid) {
             Ok(()) => {}
-            Err(PersistenceError::NothingToTruncate | PersistenceError::Gap { .. }) => {
+            Err(error)
+                if error.is_damage() || matches!(error, PersistenceError::NothingToTruncate) =>
+            {
                 return Err(DatabaseError::CannotTruncate(zxid));
             }
             Err(error) => return Err(error.into()),
         }
         self.reload()?;
+        self.snap_log.mark_cut()?;
         self.set_last_processed_zxid(zxid);
         Ok(())
     }
@@ -415,23 +448,31 @@ fn set_config_node(tree: &mut DataTree, config: &QuorumVerifier, metrics: &Serve
     }
 }
 
+fn empty_tree(config: &ServerConfig) -> DataTree {
+    let mut tree = DataTree::new(tree_options(&config.data));
+    tree.set_last_processed_zxid(Zxid(0));
+    tree
+}
+
 fn commit_log_count(config: &ServerConfig) -> usize {
     usize::try_from(config.storage.commit_log_count).unwrap_or(0)
 }
 
+/// Also returns whether the tree is wrong.
 fn load(
     snap_log: &mut FileTxnSnapLog,
     config: &ServerConfig,
     metrics: &ServerMetrics,
     last: Zxid,
     committed: &mut CommittedLog,
-) -> Result<(DataTree, Sessions), PersistenceError> {
+) -> Result<(DataTree, Sessions, bool), PersistenceError> {
     let mut replayed = ReplayedLog::for_log(committed);
     let mut add = |txn: ReplayedTxn<'_>| replayed.push(txn.zxid, txn.payload);
-    let (tree, sessions, _) = restore::load_up_to(snap_log, &config.data, metrics, last, &mut add)?;
+    let (tree, sessions, report) =
+        restore::load_up_to(snap_log, &config.data, metrics, last, &mut add)?;
     replayed.add_to(committed);
     return_freed_memory(); // That of the replayed log.
-    Ok((tree, sessions))
+    Ok((tree, sessions, report.has_wrong_tree))
 }
 
 /// Java: `SerializeUtils.deserializeSnapshot`, then the signature that `Learner` reads.

@@ -260,8 +260,10 @@ impl ServerSlot {
     }
 
     /// A sentence for `zabkeeper status`, which gets it with or without a server.
-    pub(super) fn notice(&self) -> Option<String> {
-        self.notice.lock().clone()
+    pub fn notice(&self) -> Option<String> {
+        let notice = self.notice.lock().clone();
+        let lost = self.own_files().and_then(|files| files.lost_writes());
+        lost.into_iter().chain(notice).reduce(|first, second| format!("{first}. {second}"))
     }
 
     /// Sets it, or removes it.

@@ -63,6 +63,7 @@ impl FileChecker {
     /// snapshot. Errors: an fsync of a log has failed.
     pub fn check(&mut self, files: &mut FileTxnSnapLog) -> Result<(), PersistenceError> {
         let own = Arc::clone(files.own_files());
+        own.look_for_lost_writes();
         let mut change = files.find_change();
         if self.may_repair(files, change.as_ref()) && self.next_attempt.is_none() {
             own.shutdown.wait_for(SCRIPT_TIME);

@@ -185,6 +185,38 @@ pub enum PersistenceError {
     RetainCount,
 }
 
+impl PersistenceError {
+    /// Whether the content of logs or snapshots is wrong or missing, so that another member's data would help.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Io { action, source, .. } => {
+                *action == "read" && source.raw_os_error() == Some(libc::EIO)
+            }
+            Self::DamagedLog { .. }
+            | Self::OlderThanRest { .. }
+            | Self::HiddenGap { .. }
+            | Self::MissingLogs { .. }
+            | Self::LogHeader { .. }
+            | Self::Record { .. }
+            | Self::Gap { .. }
+            | Self::Unsaved(_)
+            | Self::EmptiedLog(_)
+            | Self::NoValidSnapshot(_)
+            | Self::LogWithoutSnapshot => true,
+            Self::Datadir(_)
+            | Self::LogDirContentCheck
+            | Self::SnapDirContentCheck
+            | Self::ZxidOrder { .. }
+            | Self::FaultySerialization(_)
+            | Self::Poisoned(_)
+            | Self::Changed(_)
+            | Self::UnfinishedRestore(_)
+            | Self::NothingToTruncate
+            | Self::RetainCount => false,
+        }
+    }
+}
+
 /// The damage to a record that is otherwise readable.
 pub(super) const WRONG_CHECKSUM: &str = "the record is whole, but its checksum is wrong";
 

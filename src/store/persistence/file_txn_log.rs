@@ -22,6 +22,7 @@
 //!
 //! One thread (`SyncThread`) owns the log; nothing here locks.
 
+mod marking;
 mod removal;
 
 use std::io;
@@ -32,7 +33,6 @@ use std::time::{Duration, Instant};
 use super::disk::{Disk, LogFile};
 use super::error::{AtPath, PersistenceError};
 use super::file_names::{LOG_FILE_PREFIX, ZxidFile, find_logs, make_log_name};
-use super::history::loss_marks::unmark_no_log;
 use super::history::own_files::{OPEN, OwnFile, OwnFiles};
 use super::txn_log::log_end::BATCH_RECORDS_MAX;
 use super::txn_log::log_index::{LogIndex, LogPosition, SPACING_BYTES};
@@ -137,6 +137,8 @@ pub struct FileTxnLog {
     pub(super) recent: RecentRecords,
     /// The last transaction that has been durable.
     pub(super) last_durable: Zxid,
+    /// The directory of the end mark; `None` unless these are a server's own logs.
+    pub(super) mark_dir: Option<PathBuf>,
 }
 
 impl FileTxnLog {
@@ -159,6 +161,7 @@ impl FileTxnLog {
             is_abandoned: false,
             recent: RecentRecords::after(Zxid::NONE),
             last_durable: Zxid::NONE,
+            mark_dir: None,
         }
     }
 
@@ -272,6 +275,9 @@ impl FileTxnLog {
         self.to_continue = None;
         let report = self.make_durable()?;
         self.check_current();
+        if self.current.is_some() && self.own_files.shutdown.is_stopped() {
+            self.mark_end();
+        }
         self.is_abandoned = false;
         let last = self.last_zxid_seen;
         self.own_files.update_logs(|logs| {
@@ -446,7 +452,7 @@ impl FileTxnLog {
         if self.unsynced_txns > 0 {
             self.last_durable = self.last_zxid_seen;
             if std::mem::take(&mut self.is_first_batch) {
-                unmark_no_log(self.disk.as_ref(), &self.log_dir);
+                self.mark_end();
             }
         }
         self.unsynced_txns = 0;

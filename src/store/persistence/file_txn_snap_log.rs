@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::disk::Disk;
-use super::error::{AtPath, PersistenceError, describe_position};
+use super::error::{AtPath, PersistenceError};
 use super::file_names::{
     LOG_FILE_PREFIX, ZxidFile, find_logs, is_log_file_name, is_snapshot_file_name, sort_data_dir,
 };
@@ -34,6 +34,7 @@ use super::history::loss_marks::unmark_unsaved;
 use super::history::own_files::OwnFiles;
 use super::history::restore_marks::check_restored;
 use super::history::rules::{History, Loss};
+use super::history::torn_tails;
 use super::snapshot::stream_mode::StreamMode;
 use super::txn_log::log_feed::LogFeed;
 use super::txn_log::log_index::LogIndex;
@@ -63,10 +64,6 @@ pub struct SnapLogOptions {
     pub db_autocreate: bool,
     /// `snapshot.trust.empty`: logs without a snapshot are read from the start.
     pub trust_empty_snapshot: bool,
-    /// Whether recovery fails if it ends before the zxid of an unreadable newer snapshot. Committed
-    /// transactions are then missing. A learner gets them from its leader and may go on, and
-    /// without `forceSync` the operator has accepted such losses.
-    pub is_lost_tail_fatal: bool,
     /// `snapshot.compression.method`.
     pub compression: StreamMode,
     /// Settings of the log.
@@ -79,7 +76,6 @@ impl Default for SnapLogOptions {
             datadir_autocreate: true,
             db_autocreate: true,
             trust_empty_snapshot: false,
-            is_lost_tail_fatal: true,
             compression: StreamMode::Checked,
             log: TxnLogOptions::default(),
         }
@@ -141,6 +137,9 @@ pub struct RestoreReport {
     /// Set if the snapshot was written while transactions were applied, and the logs lack some of
     /// those, so that the tree may be inconsistent. The zxid that recovery should have reached.
     pub uncovered_snapshot_zxid: Option<Zxid>,
+    /// Whether the tree contradicts the digest in its snapshot and all later ones, in files that zabkeeper
+    /// has written last. Java's digests prove nothing.
+    pub has_wrong_tree: bool,
 }
 
 /// The logs, read to their end.
@@ -165,8 +164,9 @@ pub struct FileTxnSnapLog {
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
     loss: Option<Loss>,
-    /// Whether recovery fails at [`Loss::Unsaved`]. A member waits for a leader.
-    pub is_unsaved_fatal: bool,
+    /// Why the last recovery has failed, if a member goes on without its files. Nothing may read or write
+    /// logs and snapshots until a leader's snapshot has replaced them.
+    pub damage: Option<String>,
     /// Whether other servers vote, so that the tree may get ahead of this server's log.
     pub has_other_voters: bool,
 }
@@ -207,7 +207,7 @@ impl FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
             loss: None,
-            is_unsaved_fatal: true,
+            damage: None,
             has_other_voters: false,
             disk,
             log_dir,
@@ -270,6 +270,17 @@ impl FileTxnSnapLog {
         self.loss.as_ref()
     }
 
+    /// The last transaction that the names show to be committed. Of damaged files, the first one counts too.
+    pub fn known_committed(&self) -> Result<Option<Zxid>, PersistenceError> {
+        let history = self.history(|_| false)?;
+        Ok(match self.damage {
+            None => history.last_committed(self.last_zxid_seen()),
+            Some(_) => {
+                history.last_committed(Zxid(i64::MAX)).max(history.logs.first().map(|it| it.zxid))
+            }
+        })
+    }
+
     /// Whether to write a snapshot at the start even if nothing is new (ZOOKEEPER-3781).
     pub fn should_force_write_initial_snapshot(&self) -> bool {
         self.options.trust_empty_snapshot && self.last_snapshot_info().is_none()
@@ -315,6 +326,7 @@ impl FileTxnSnapLog {
         let gaps = gap_check(&history, target, loaded.trailer);
         let replay = self.replay(&history.logs, target, sessions, listener, gaps, &mut report)?;
         self.finish_restore(&history, &replay)?;
+        report.has_wrong_tree &= history.is_marked_to_the_end();
         self.since_snapshot.replayed(report.txns_loaded, report.log_bytes_loaded);
         Ok(report)
     }
@@ -348,17 +360,19 @@ impl FileTxnSnapLog {
         let reached = logged.max(history.base());
         self.loss = history.loss(logged);
         match self.loss.clone() {
-            Some(loss @ Loss::Unsaved(_)) if self.is_unsaved_fatal => {
+            Some(loss @ Loss::Unsaved(_)) => {
                 return Err(PersistenceError::Unsaved(loss.to_string()));
             }
             Some(Loss::UnreadableSnapshot(ZxidFile { zxid, path })) => {
                 let gap = PersistenceError::Gap { path, after: reached, found: zxid };
-                if self.options.is_lost_tail_fatal && self.options.log.force_sync {
+                if self.options.log.force_sync {
                     return Err(gap);
                 }
+                // Without `forceSync` the operator has accepted such losses, and a power failure explains it.
                 log::error!("{gap}");
+                self.loss = Some(Loss::NoLog(reached));
             }
-            Some(Loss::NoLog(_)) if self.options.log.force_sync => {
+            Some(Loss::NoLog(_) | Loss::ShortLog(_)) if self.options.log.force_sync => {
                 if let Some(log) = history.emptied_log(|log| self.disk.is_empty(&log.path)) {
                     return Err(PersistenceError::EmptiedLog(log.path.clone()));
                 }
@@ -369,7 +383,7 @@ impl FileTxnSnapLog {
     }
 
     /// Records that nothing up to `zxid` is missing any more.
-    pub fn mark_saved(&self, zxid: Zxid) -> Result<(), PersistenceError> {
+    pub(super) fn mark_saved(&self, zxid: Zxid) -> Result<(), PersistenceError> {
         unmark_unsaved(self.disk.as_ref(), &self.snap_dir, zxid)?;
         unmark_unsaved(self.disk.as_ref(), &self.log_dir, zxid)
     }
@@ -470,6 +484,9 @@ impl FileTxnSnapLog {
         let mut entries = TxnLogIterator::among(&self.disk, logs, highest.next())
             .with_index(self.log_index())
             .with_synced_before(self.synced_before(highest));
+        let is_wrong = |it: &dyn RestoreTarget| it.tree().is_some_and(DataTree::has_wrong_digest);
+        // The digest of a snapshot is compared when the tree is no longer fuzzy.
+        let mut is_snapshot_wrong = is_wrong(target);
         LogFeed::new(&mut entries, &self.log_dir, highest).deliver(&mut |entry, tail| {
             let (zxid, payload) = (entry.zxid(), entry.bytes());
             gaps.follow(highest, zxid, tail);
@@ -477,7 +494,9 @@ impl FileTxnSnapLog {
                 before_epochs.insert(zxid, highest);
             }
             highest = highest.max(zxid);
+            let was_fuzzy = target.fuzzy_until().is_some();
             target.process_txn(entry, sessions);
+            is_snapshot_wrong = (is_snapshot_wrong || was_fuzzy) && is_wrong(target);
             if let Some(digest) = &entry.digest {
                 gaps.compared(target.fits_digest(digest), || {
                     target.tree().is_some_and(|tree| tree.may_java_predict(entry))
@@ -493,6 +512,7 @@ impl FileTxnSnapLog {
         gaps.finish()?;
         report.txns_load_time = start.elapsed();
         report.highest_zxid = highest;
+        report.has_wrong_tree = is_snapshot_wrong;
         report.uncovered_snapshot_zxid = target.fuzzy_until();
         if let Some(zxid) = report.uncovered_snapshot_zxid {
             log::warn!(
@@ -580,25 +600,9 @@ impl FileTxnSnapLog {
         Ok(true)
     }
 
-    /// Cuts off torn tails, so that no readable record ever follows an unreadable one.
     fn repair(&self, entries: &TxnLogIterator) -> Result<(), PersistenceError> {
-        for tail in entries.torn_tails() {
-            if tail.offset < FILE_HEADER_BYTES {
-                log::warn!("Removing a log without content: {}", tail.path.display());
-                self.disk.remove(&tail.path).at("remove", &tail.path)?;
-                self.disk.sync_dir(&self.log_dir).at("sync", &self.log_dir)?;
-            } else {
-                log::warn!(
-                    "Cutting {} at offset {}, {}: the next transactions are torn. A crash does that to transactions that this server has not acknowledged. If somebody has shortened the file, acknowledged ones are missing too",
-                    tail.path.display(),
-                    tail.offset,
-                    describe_position(tail.last_zxid)
-                );
-                let end = sync_mark::encode(tail.offset, tail.offset);
-                self.disk.cut_log(&tail.path, tail.offset, &end).at("truncate", &tail.path)?;
-            }
-        }
-        Ok(())
+        let cut_off = |tail| torn_tails::cut_off(self.disk.as_ref(), &self.log_dir, tail);
+        entries.torn_tails().iter().try_for_each(cut_off)
     }
 
     /// Makes the recovered data durable before clients see it. After a kill the newest log and the

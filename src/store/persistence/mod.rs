@@ -25,7 +25,7 @@ mod txn_log;
 mod txn_log_iterator;
 pub mod user_process;
 
-pub use disk::bus_error::explain_bus_errors;
+pub use disk::bus_error::catch_bus_errors;
 pub use disk::real_disk;
 #[cfg(any(test, feature = "testing"))]
 pub use disk::sim_disk;
@@ -41,7 +41,8 @@ pub use file_txn_snap_log::{
 };
 pub use history::apply_txn::{apply_txn, change_sessions};
 pub use history::file_content::FileContent;
-pub use history::listing::{Listing, NO_LOG_FILE};
+pub use history::listing::Listing;
+pub use history::lost_writes::{lost_writes_file, mark_lost_writes, read_lost_writes};
 pub use history::own_files::{FileChange, OwnFiles};
 pub use history::replaced::REPLACING_DIR;
 pub use history::replaced_cleanup::follow_cleanup;

@@ -7,12 +7,11 @@ use super::file_txn_snap_log::SnapLogOptions;
 use super::snapshot::stream_mode::StreamMode;
 use crate::common::config::{SnapshotCompression, StorageSettings};
 
-/// The settings of the data directory. `is_lost_tail_fatal` is the field of this name.
+/// The settings of the data directory.
 #[must_use]
-pub fn snap_log_options(settings: &StorageSettings, is_lost_tail_fatal: bool) -> SnapLogOptions {
+pub fn snap_log_options(settings: &StorageSettings) -> SnapLogOptions {
     let millis = u64::try_from(settings.fsync_warning_threshold_ms).unwrap_or(0);
     SnapLogOptions {
-        is_lost_tail_fatal,
         datadir_autocreate: settings.datadir_autocreate,
         db_autocreate: settings.db_autocreate,
         trust_empty_snapshot: settings.snapshot_trust_empty,

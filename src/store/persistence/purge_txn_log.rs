@@ -19,6 +19,7 @@ use super::file_snap::FileSnap;
 use super::history::listing::Listing;
 use super::history::replaced_sets::{removable_sets, remove_empty_sets};
 use super::history::rules::History;
+use super::history::torn_tails::saved_tails;
 use super::snapshot::stream_mode::StreamMode;
 
 /// The lowest number of snapshots to keep.
@@ -86,7 +87,8 @@ fn find_purgeable(
     let old_logs = logs.iter().filter(|log| Some(log.zxid) <= last_old);
     let old_snapshots = history.older_snapshots.iter().filter(|file| file.zxid < oldest.zxid);
     // Java leaves replaced files in place, where a purge removes them at the same time.
-    let mut replaced = Vec::new();
+    let mut replaced = saved_tails(disk.as_ref(), log_dir);
+    replaced.retain(|tail| Some(tail.zxid) <= last_old);
     let mut kept = Vec::from_iter(snapshots.iter().map(|file| file.zxid));
     for set in removable_sets(disk.as_ref(), log_dir, snap_dir)?.iter().rev() {
         let logs = sort_data_dir(disk.as_ref(), &log_dir.join(set), LOG_FILE_PREFIX)?;

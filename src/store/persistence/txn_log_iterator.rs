@@ -31,7 +31,7 @@ pub struct TornTail {
     /// The last transaction of the readable part; `Zxid::NONE` if there is none.
     pub last_zxid: Zxid,
     /// The lowest zxid that can have followed it.
-    next_zxid: Zxid,
+    pub(super) next_zxid: Zxid,
 }
 
 /// An iterator over the transactions from a zxid on, through all later files.

@@ -538,7 +538,11 @@ impl Shipper {
 
     /// Returns why the server has had more than its files. Missing logs alone prove nothing.
     fn judge_loss(&mut self, held: &History, logged: Zxid) -> Option<String> {
-        let loss = held.loss(logged);
+        let loss = match held.loss(logged) {
+            // The operator may have left out `dataLogDir`, and perhaps on purpose.
+            Some(Loss::ShortLog(_)) if held.logs.is_empty() => Some(Loss::NoLog(held.base())),
+            loss => loss,
+        };
         self.log_after_snapshot = match loss {
             Some(Loss::NoLog(_)) => LogAfterSnapshot::Missing,
             None if logged == Zxid::NONE => LogAfterSnapshot::Awaited,

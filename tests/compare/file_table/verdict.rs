@@ -4,6 +4,7 @@ use std::process::Command;
 
 use serde_json::Value as Json;
 use zabkeeper::compare::launch::Implementation;
+use zabkeeper::compare::story::Observation;
 
 use super::cases::{CHECKSUM, Case};
 use super::run::{DOWN, Played, Player};
@@ -72,9 +73,16 @@ fn has_existed(case: &Case, tree: &str) -> bool {
 fn repair(player: &Player, played: &Played, id: usize) -> Result<String, String> {
     let sums = played.outcome.0.iter().filter(|seen| seen.step.ends_with(CHECKSUM));
     let sums = Vec::from_iter(sums.map(|seen| &seen.lines[id - 1]));
-    let refusal = format!("{id} refused");
-    let mut steps = played.outcome.0.iter();
-    let Some(at) = steps.position(|seen| seen.lines.concat().contains(&refusal)) else {
+    // Members with damaged files wait for a leader, and exit when they hear that too many are damaged.
+    let has_refused = |seen: &Observation| {
+        let lines = seen.lines.concat();
+        [format!("{id} refused"), format!("{id} ended")].iter().any(|it| lines.contains(it))
+    };
+    let steps = &played.outcome.0;
+    let is_ensemble = played.trees().len() > 1;
+    let last_start = || steps.iter().rposition(|seen| seen.step.starts_with("start"));
+    let found = steps.iter().position(has_refused);
+    let Some(at) = found.or_else(|| last_start().filter(|_| is_ensemble)) else {
         return Err(format!("server {id} does not serve, and has not refused"));
     };
     let earlier =
@@ -82,7 +90,7 @@ fn repair(player: &Player, played: &Played, id: usize) -> Result<String, String>
     if sums[earlier - 1] != sums[earlier] {
         return Err(format!("server {id} has refused, and changed a file"));
     }
-    if !played.outcome.0[at].notes.concat().contains("zabkeeper doctor") {
+    if !steps.iter().any(|seen| seen.notes.concat().contains("zabkeeper doctor")) {
         return Err(format!("server {id} has refused, and named no repair"));
     }
     let Implementation::Zabkeeper { binary } = &player.program else { unreachable!() };

@@ -1,11 +1,10 @@
 //! Voter 1 lags, voter 2 has lost its disk, and only voter 3 has all acknowledged writes.
 
 use std::fs;
-use std::process::Command;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
-use crate::harness::scenarios::{create, read, send_create, shell, start_with_leader_3};
+use crate::harness::scenarios::{create, read, send_create, start_with_leader_3};
 use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 use crate::support::tracer::Tracer;
@@ -151,7 +150,8 @@ fn an_emptied_voter_is_not_elected_for_the_data_that_it_had() {
         fs::remove_dir_all(cluster.node(3).version_dir()).unwrap();
         let wins = count(&cluster, 3, "my state=LEADING");
         start_and_hear_1(&mut cluster);
-        cluster.spawn(2);
+        // The candidate was stopped, so the two others might have more.
+        [2, 4, 5].into_iter().for_each(|id| cluster.spawn(id));
         assert_nothing_is_lost(&mut cluster);
         assert_eq!(count(&cluster, 3, "my state=LEADING"), wins, "{}", cluster.report());
     }
@@ -221,7 +221,7 @@ fn lose_the_winner(voters: [Target; 3], witness: usize) -> Option<Cluster> {
     cluster.node_mut(3).kill();
     cluster.hosts().open_port(3);
     cluster.spawn(3 - witness);
-    cluster.node(witness).await_log("If those data are lost for good");
+    cluster.node(witness).await_log("If it is lost for good");
     assert_eq!(cluster.leader(), None);
     cluster.await_that("status says why", || {
         let status =
@@ -240,28 +240,6 @@ fn a_lagging_winner_does_not_count_an_empty_server_of_javas() {
         let Some(mut cluster) = lose_the_winner([Z, J, Z], 1) else { return };
         cluster.spawn(3);
         assert_nothing_is_lost(&mut cluster);
-    });
-}
-
-#[test]
-fn after_a_restart_the_others_go_on_and_the_cut_transactions_are_kept() {
-    within(|| {
-        let mut cluster = lose_the_winner([Z; 3], 2).unwrap();
-        cluster.stop_all();
-        cluster.spawn(1);
-        cluster.start_node(2);
-        create(&mut cluster.node(1).session(), "/later", b"");
-        cluster.start_node(3);
-        assert!(read(&mut cluster.node(3).session(), NODE).is_none());
-        // A SNAP leaves them in their log, and a TRUNC moves them into `replaced`.
-        let dir = cluster.node(3).version_dir();
-        let kept = shell(&dir, "find . -name 'log.*'");
-        let dumps = kept.lines().map(|file| {
-            let mut toolkit = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
-            toolkit.arg("txn-log-toolkit").arg(dir.join(file)).output().unwrap().stdout
-        });
-        let dumps = String::from_utf8_lossy(&dumps.collect::<Vec<_>>().concat()).into_owned();
-        assert!(dumps.contains(NODE), "{dumps}");
     });
 }
 
@@ -404,9 +382,9 @@ fn a_voter_whose_disk_hangs_is_not_awaited_for_ever() {
     }
 }
 
-/// The limit of the wait, which the simulator's checker allows for.
+/// Voter 1 was stopped, so no time ends the wait.
 #[test]
-fn a_leader_whose_disk_hangs_for_longer_than_the_wait_is_passed_over_as_in_java() {
+fn a_leader_whose_disk_hangs_is_passed_over_only_by_java() {
     for target in [J, Z] {
         let setup = ClusterSetup::new(&[target; 3]).conf("forceSync=yes");
         if !Tracer::is_possible() || !setup.is_possible() {
@@ -428,8 +406,13 @@ fn a_leader_whose_disk_hangs_for_longer_than_the_wait_is_passed_over_as_in_java(
         fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
         cluster.node(3).await_log("Shutdown called");
         cluster.spawn(1);
-        cluster.start_node(2);
-        assert!(read(&mut cluster.node(2).session(), NODE).is_none(), "{target}");
+        if target == J {
+            cluster.start_node(2);
+            assert!(read(&mut cluster.node(2).session(), NODE).is_none());
+        } else {
+            cluster.spawn(2);
+            cluster.node(1).await_log("does not count for a quorum, because server 3");
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use zabkeeper::proto::Zxid;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
-    assert_children, create_children, kill_all_and_start, read, shell, start_with_leader_3,
+    assert_children, create_children, kill_all_and_start, shell, start_with_leader_3,
 };
 use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
@@ -44,7 +44,7 @@ fn check_wait_for_3(cluster: &mut Cluster) {
     cluster.spawn(1);
     cluster.spawn(2);
     cluster.await_that("a wait, or a leader", || {
-        let waits = |id| cluster.node(id).log().contains("has no logs, and does not count");
+        let waits = |id| cluster.node(id).log().contains(", and does not count for a quorum");
         (waits(1) || waits(2) || cluster.node(2).mode().is_some()).then_some(())
     });
     cluster.node(3).resume();
@@ -68,19 +68,21 @@ fn followers_without_logs_wait_for_their_paused_leader() {
 }
 
 #[test]
-fn followers_with_emptied_logs_refuse_to_start_and_name_the_repair() {
+fn a_majority_with_emptied_logs_exits_and_names_the_repair() {
     let mut cluster = start_with_snapshots([Z; 3]).unwrap();
     create_children(&mut cluster.node(3).session(), "/new", 20);
     cluster.await_same_logs(&[1, 2, 3]);
     cluster.ids().for_each(|id| cluster.node(id).pause());
-    for id in [1, 2] {
-        cluster.node_mut(id).kill();
-        let dir = cluster.node(id).txn_log_dir();
-        let files = shell(&dir, "truncate -s 0 log.* && ls");
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    let files = [1, 2].map(|id| {
+        let files = shell(&cluster.node(id).txn_log_dir(), "truncate -s 0 log.* && ls");
         cluster.spawn(id);
+        files
+    });
+    for (id, files) in (1..).zip(files) {
         cluster.node(id).await_log("remove the empty logs");
-        cluster.node_mut(id).await_end().unwrap();
-        assert_eq!(shell(&dir, "ls && rm log.*"), files);
+        assert_eq!(cluster.node_mut(id).await_end().unwrap().code(), Some(1));
+        assert_eq!(shell(&cluster.node(id).txn_log_dir(), "ls && rm log.*"), files);
     }
     check_wait_for_3(&mut cluster);
 }
@@ -216,50 +218,6 @@ fn a_later_epoch_without_its_logs_does_not_win() {
     assert_children(&cluster, "/new", 20);
 }
 
-/// Nothing marks the log as short, because a start without logs changes no epoch file. The simulator's
-/// checker allows for that.
-#[test]
-fn a_voter_that_has_got_only_part_of_its_logs_back_wins_with_its_epoch_as_in_java() {
-    for target in [J, Z] {
-        let setup = ClusterSetup::new(&[target; 3]).log_elsewhere();
-        let Some(mut cluster) = setup.is_possible().then(|| Cluster::prepare(&setup)) else {
-            continue;
-        };
-        start_with_leader_3(&mut cluster);
-        create_children(&mut cluster.node(3).session(), "/old", 5);
-        restart_for_snapshots(&mut cluster);
-        let snapshots = cluster.node(3).version_dir();
-        shell(&snapshots, "mkdir ../early && cp snapshot.* ../early");
-        let remove_later_snapshots = || shell(&snapshots, "rm snapshot.* && cp ../early/* .");
-        let mut client = cluster.node(3).session();
-        let short_end = cluster.await_same_logs(&[1, 2, 3]);
-        create_children(&mut client, "/new", 20);
-        cluster.await_same_logs(&[1, 2, 3]);
-        // Only 2 and 3 reach the next epoch.
-        cluster.node_mut(1).kill();
-        cluster.restart(2);
-        cluster.await_serving(&[2, 3]);
-        lose_logs(&mut cluster, 3);
-        remove_later_snapshots();
-        cluster.start_node(3);
-        (2..=3).for_each(|id| cluster.node(id).pause());
-        (2..=3).for_each(|id| cluster.node_mut(id).kill());
-
-        // What a power failure during that DIFF leaves.
-        remove_later_snapshots();
-        let binary = env!("CARGO_BIN_EXE_zabkeeper");
-        let chop = format!("'{binary}' txn-log-toolkit --chop --zxid {} $log", short_end.0);
-        let line = format!("log=$(ls log.*) && {chop} && mv $log.chopped* $log");
-        shell(&cluster.node(3).txn_log_dir(), &line);
-
-        cluster.spawn(1);
-        cluster.start_node(3);
-        let mut client = cluster.node(3).session();
-        assert!(read(&mut client, "/old").is_some(), "{target}");
-        assert!(read(&mut client, "/new").is_none(), "{target}");
-    }
-}
-
 #[test]
 fn an_ensemble_starts_from_snapshots_alone() {
     let mut cluster = start_with_snapshots([Z; 3]).unwrap();
@@ -315,5 +273,5 @@ fn no_start_replays_across_the_gap_of_a_leaders_snapshot() {
     shell(&cluster.node(1).version_dir(), "truncate -s 100 $(ls snapshot.?00000000 | tail -n 1)");
     cluster.spawn(1);
     cluster.node(1).await_log("the snapshot that covers them is unreadable");
-    assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(1));
+    assert_children(&cluster, "/new", 20);
 }

@@ -2,7 +2,9 @@
 //! and malicious connections. There are no roles after the elections here: the elected server only
 //! answers notifications.
 
+mod damage;
 mod empty_voters;
+mod given_up;
 mod hostile;
 mod java;
 mod lost_logs;

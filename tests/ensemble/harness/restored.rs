@@ -26,7 +26,7 @@ impl Node {
         if self.txn_log_dir() != self.version_dir() {
             copy_files(&self.txn_log_dir(), &copy.path().join("version-2"));
         }
-        let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
+        let options = SnapLogOptions::default();
         let mut snap_log =
             FileTxnSnapLog::new(Arc::new(RealDisk), copy.path(), copy.path(), options).unwrap();
         if let Some(last) = last {

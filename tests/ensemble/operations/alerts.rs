@@ -16,6 +16,8 @@ use crate::support::tracer::Tracer;
 const BACKUP_METRIC: &str = "zabkeeper_backup_last_success_timestamp_seconds";
 /// Only a server with TLS has it.
 const CERTIFICATE_METRIC: &str = "certificate_expiry_timestamp_seconds";
+/// Only a member that has given up transactions has it.
+const LOSS_METRIC: &str = "lost_writes";
 
 #[test]
 fn each_alert_has_a_test_and_an_entry_in_the_runbook() {
@@ -71,7 +73,9 @@ fn prometheus_sees_incidents_and_answers_each_query_of_the_dashboard() {
     let words = expressions.flat_map(|it| it.split(|c: char| !(c.is_alphanumeric() || c == '_')));
     let is_metric =
         |word: &&str| word.contains('_') && !["histogram_quantile", "min_over_time"].contains(word);
-    let is_here = |it: &&str| !it.contains(BACKUP_METRIC) && !it.contains(CERTIFICATE_METRIC);
+    let is_here = |it: &&str| {
+        [BACKUP_METRIC, CERTIFICATE_METRIC, LOSS_METRIC].iter().all(|name| !it.contains(name))
+    };
     for query in queries.chain(words.filter(is_metric)).filter(is_here) {
         let query = query.replace("$job", "zookeeper").replace("$__rate_interval", "1m");
         prometheus.await_series(&query, || ());

@@ -200,6 +200,18 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="ZooKeeperDigestMismatch", instance="a"}', value: 1}
+  - name: lost writes
+    interval: 1m
+    input_series:
+      - {series: 'lost_writes{instance="a"}', values: _x4 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="ZooKeeperBackupOld"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ZooKeeperLostWrites", instance="a"}', value: 1}
   - name: removed files
     interval: 1m
     input_series:

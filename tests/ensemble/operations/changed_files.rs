@@ -296,7 +296,12 @@ fn mount_late(case: Case<'_>, cluster: &mut Cluster, dir: &str) {
         cluster,
         &format!("mv {dir}/version-2 volume; mkdir point; ln -s ../point {dir}/version-2"),
     );
-    start(cluster);
+    // Voters without their logs elect a leader only when all are there.
+    if dir == "log" {
+        cluster.start_all()
+    } else {
+        start(cluster)
+    }
     let line = "cksum volume/*";
     let before = on(cluster, 1, line);
     let mount = format!("ln -sfn ../volume {dir}/version-2");

@@ -167,13 +167,11 @@ fn three_epochs(conf: &str) -> (Administered, PathBuf) {
     (cluster, dir)
 }
 
-/// Server 1 does not start without this log, and the doctor says where it is missing.
+/// Server 1 has no tree without this log, and the doctor says where it is missing.
 fn assert_needs_log(cluster: &mut Cluster, index: usize) {
     let logs = files(&cluster.node(1).version_dir(), "log");
     let aside = cluster.node(1).data_dir().join("aside");
     fs::rename(&logs[index].path, &aside).unwrap();
-    cluster.spawn(1);
-    assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(1));
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
     let Outcome { out, .. } =
         Outcome::of(doctor.args(["doctor", "--json"]).arg(cluster.node(1).conf_path()));
@@ -182,14 +180,20 @@ fn assert_needs_log(cluster: &mut Cluster, index: usize) {
     fs::rename(&aside, &logs[index].path).unwrap();
 }
 
+fn assert_is_repaired_without_log(cluster: &mut Administered, dir: &Path) {
+    fs::remove_file(&files(dir, "log")[1].path).unwrap();
+    cluster.start_node(1);
+    cluster.node(1).await_log("transactions are missing");
+    assert_has_days(&mut cluster.client(1), 3);
+}
+
 #[test]
-fn a_member_does_not_start_without_the_log_of_an_epoch() {
+fn a_member_does_not_replay_without_the_log_of_an_epoch() {
     let (mut cluster, dir) = three_epochs("digest.enabled=true");
     files(&dir, "snapshot").iter().skip(1).for_each(|it| fs::remove_file(&it.path).unwrap());
     assert_needs_log(&mut cluster, 0);
     assert_needs_log(&mut cluster, 1);
-    cluster.start_node(1);
-    assert_has_days(&mut cluster.client(1), 3);
+    assert_is_repaired_without_log(&mut cluster, &dir);
 }
 
 #[test]
@@ -197,7 +201,7 @@ fn without_digests_the_name_of_a_snapshot_shows_a_missing_epoch() {
     let (mut cluster, dir) = three_epochs("digest.enabled=false");
     files(&dir, "snapshot").iter().skip(1).for_each(|it| fs::write(&it.path, "broken").unwrap());
     assert_needs_log(&mut cluster, 1);
-    cluster.start_node(1);
+    assert_is_repaired_without_log(&mut cluster, &dir);
 }
 
 #[test]

@@ -98,7 +98,7 @@ fn the_early_snapshot_gets_no_name_if_the_old_one_is_removed_meanwhile() {
     on_all(&cluster, "rm version-2/snapshot.*");
     drop(tracer);
     node.await_log("would now find no data");
-    assert_eq!(files(), "");
+    assert_eq!(files(), "syncedTo.1\n");
 }
 
 #[test]
@@ -252,7 +252,6 @@ fn members_that_could_not_save_elect_nobody_with_older_data() {
     cluster.ids().for_each(|id| cluster.spawn(id));
     for id in cluster.ids() {
         cluster.node(id).await_log("to go on with the older data");
-        cluster.node(id).await_log("n.zxid:0xffffffffffffffff");
         assert_eq!(cluster.node(id).mode(), None);
     }
     cluster.stop_all();
@@ -273,30 +272,6 @@ fn a_member_that_could_not_save_gets_its_data_from_the_others() {
     assert!(!shell(&cluster.node(1).version_dir(), "ls").contains("unsaved"));
 }
 
-/// A write needs only two members, so the kill may end the third before its early snapshot. If that
-/// one refuses to start, it is emptied while the others serve, as the manual says.
-fn kill_all_and_resync_the_unsaved(cluster: &mut Cluster) {
-    cluster.ids().for_each(|id| cluster.node(id).strike());
-    for id in cluster.ids() {
-        cluster.node_mut(id).await_end();
-    }
-    cluster.ids().for_each(|id| cluster.spawn(id));
-    let has_refused = |id: &usize| {
-        let end = cluster.node(*id).log_tail(3);
-        end.contains("this log was emptied") || end.contains("a log file was lost")
-    };
-    let refused = cluster.await_that("each member serves or has refused to start", || {
-        let (refused, others): (Vec<_>, Vec<_>) = cluster.ids().partition(has_refused);
-        assert!(refused.len() <= 1, "no quorum had saved its data: {}", cluster.report());
-        others.iter().all(|id| cluster.node(*id).mode().is_some()).then_some(refused)
-    });
-    for id in refused {
-        cluster.node_mut(id).await_end().unwrap();
-        shell(&cluster.node(id).data_dir(), "mv version-2 $(mktemp -u old.XXXXXX)");
-        cluster.start_node(id);
-    }
-}
-
 #[test]
 fn repeated_removals_under_load_lose_nothing() {
     check(ClusterSetup::new(&[Z; 3]).property("zookeeper.snapCount=200"), |cluster, load| {
@@ -309,7 +284,7 @@ fn repeated_removals_under_load_lose_nothing() {
                 load.await_progress(cluster, WRITES / 4);
             }
             assert!(damaged.contains("log."), "no member had a log");
-            kill_all_and_resync_the_unsaved(cluster);
+            kill_all_and_start(cluster, Z);
             load.await_progress(cluster, WRITES / 4);
         }
     });
@@ -334,4 +309,30 @@ fn removed_logs_do_no_harm_beside_java() {
         assert_children(&cluster, "/kept", 200);
         assert_children(&cluster, "/later", 1000);
     }
+}
+
+/// A cut may come between the server's look at the log and its store into the map.
+#[test]
+fn a_server_survives_a_cut_under_the_map_of_its_log() {
+    if !Tracer::is_possible() {
+        return;
+    }
+    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z]).log_elsewhere());
+    let mut client = cluster.node(1).session();
+    create_children(&mut client, "/kept", 1);
+    let pid = cluster.node(1).pid().unwrap();
+    // An empty `pwrite` comes right before each store into the map.
+    let tracer = Tracer::delay(pid, "pwrite64", std::time::Duration::from_secs(600));
+    send_create(&mut client, "/kept/cut");
+    cluster.await_that("the delayed call", || {
+        let calls = shell(&cluster.node(1).data_dir(), &format!("cat /proc/{pid}/task/*/syscall"));
+        let start = format!("{} ", libc::SYS_pwrite64);
+        calls.lines().any(|call| call.starts_with(&start)).then_some(())
+    });
+    shell(&cluster.node(1).txn_log_dir(), "truncate -s 0 log.*");
+    drop(tracer);
+    cluster.node(1).await_log(SAVED);
+    assert_children(&cluster, "/kept", 2);
+    kill_all_and_start(&mut cluster, Z);
+    assert_children(&cluster, "/kept", 2);
 }

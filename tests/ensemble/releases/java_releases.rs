@@ -120,9 +120,12 @@ fn java_3_4_14_leaves_logs_without_a_snapshot_which_need_an_option() {
     let node = cluster.node_mut(2);
     node.stop();
     node.set_release(None);
+    // Without a leader, which would send it a snapshot.
+    [1, 3].into_iter().for_each(|id| cluster.node(id).pause());
     cluster.spawn(2);
-    assert!(!cluster.node_mut(2).await_end().expect("a refusal").success());
     cluster.node(2).await_log("snapshot.trust.empty");
+    cluster.node_mut(2).stop();
+    [1, 3].into_iter().for_each(|id| cluster.node(id).resume());
     // The option is needed for one start.
     for is_trusted in ["true", "false"] {
         cluster.node(2).set_conf("snapshot.trust.empty", is_trusted);

@@ -349,7 +349,7 @@ fn snapshots_under_load_are_completed_by_what_follows_them() {
 /// nobody else. They change a node that is there.
 fn forge_proposals(version_dir: &Path, path: &str, count: i64) -> Zxid {
     let data_dir = version_dir.parent().unwrap();
-    let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
+    let options = SnapLogOptions::default();
     let mut snap_log =
         FileTxnSnapLog::new(Arc::new(RealDisk), data_dir, data_dir, options).unwrap();
     let mut tree = DataTree::new(TreeOptions::default());
@@ -489,7 +489,7 @@ fn killed_at_any_moment_under_load_learners_come_back_to_the_same_history() {
 
 /// Logs a create of each zxid.
 fn write_log(data_dir: &Path, tree: &mut DataTree, zxids: impl IntoIterator<Item = Zxid>) {
-    let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
+    let options = SnapLogOptions::default();
     let mut snap_log =
         FileTxnSnapLog::new(Arc::new(RealDisk), data_dir, data_dir, options).unwrap();
     // The first start of a directory writes an empty snapshot.

@@ -210,9 +210,14 @@ impl Ensemble {
         let server = self.servers.get_mut(&sid).unwrap();
         let End::Exited(code) = end else { return };
         let dirs = self.settings.data_dirs();
-        if server.has_lost_snapshots && code == 1 && server.disk(|it| it.files(&dirs[0])).is_empty()
-        {
-            // The manual tells the operator to empty the other directory too.
+        let has_snapshot = || {
+            server
+                .disk(|it| it.files(&dirs[0]))
+                .iter()
+                .any(|(path, _)| path.contains("2/snapshot."))
+        };
+        if server.has_lost_snapshots && code == 1 && !has_snapshot() {
+            // Too few others can elect a leader. The manual tells the operator to empty the other directory too.
             count("starts that were refused for logs without a snapshot");
             return server.disk(|disk| disk.delete(&dirs[1]));
         }

@@ -29,13 +29,15 @@ pub fn needs_an_observer(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
     ensemble.proposed.iter().chain([&ensemble.members]).any(|members| !members.is_quorum(&voters))
 }
 
-/// Whether `quorum` needs a voter without data or without logs, while a server outside has a longer
-/// history. Its members cannot tell whether serving would lose writes.
+/// Whether `quorum` needs a voter without data or without logs. Its members cannot tell whether a voter outside
+/// has a longer history, and so whether serving would lose writes.
 pub fn needs_an_empty_voter(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
-    let history = |sid: &Sid| monitor::history_of(*sid);
     let with_data = quorum.iter().copied().filter(|sid| !monitor::counts_as_empty(*sid));
-    let has_more = |sid: &Sid| history(sid) > quorum.iter().filter_map(history).max();
-    !ensemble.is_quorum(&with_data.collect()) && ensemble.enabled().iter().any(has_more)
+    let has_data = |sid: &Sid| monitor::history_of(*sid) > Some(Default::default());
+    let sids = ensemble.enabled();
+    !ensemble.is_quorum(&with_data.collect())
+        && sids.iter().any(|sid| !quorum.contains(sid))
+        && sids.iter().any(has_data)
 }
 
 /// A server with a fault outside of `quorum`, if that has a member with Java's timing.

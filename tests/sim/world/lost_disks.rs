@@ -16,6 +16,8 @@ pub struct LostDisks {
     odds: u64,
     /// The files of each server at an earlier restart.
     copies: BTreeMap<Sid, Vec<(String, Vec<u8>)>>,
+    /// The last server that has lost only `dataDir`, so that its files are damaged.
+    damaged: Option<Sid>,
 }
 
 impl LostDisks {
@@ -26,6 +28,7 @@ impl LostDisks {
             rng: rng.fork(),
             odds: rng.pick(&[1, 2, 3]),
             copies: BTreeMap::new(),
+            damaged: None,
         })
     }
 
@@ -33,6 +36,12 @@ impl LostDisks {
         let (sid, dirs) = (server.sid, settings.data_dirs());
         let files = server.disk(|disk| dirs.iter().flat_map(|dir| disk.files(dir)).collect());
         let older = self.copies.insert(sid, files).filter(|_| self.rng.is_one_in(2));
+        // A damaged voter beside one that has lost data may need an operator.
+        let is_hurt = |other: Sid| other != sid && monitor::counts_as_empty(other);
+        if self.damaged.is_some_and(is_hurt) {
+            return;
+        }
+        let may_be_damaged = !settings.members.voters().into_iter().any(is_hurt);
         let replacement = match monitor::judge_loss(sid).filter(|_| self.rng.is_one_in(self.odds)) {
             Some(Loss::Harmless) => older,
             Some(Loss::Survivable) if !settings.has_java => None,
@@ -43,10 +52,12 @@ impl LostDisks {
         let (name, lost) = match if may_be_partial { self.rng.below(4) } else { 0 } {
             0 if replacement.is_some() => ("faults: older copy of a disk", &dirs[..]),
             0 => ("faults: emptied disk", &dirs[..]),
-            1 => ("faults: emptied dataDir", &dirs[..1]),
+            1 if may_be_damaged => ("faults: emptied dataDir", &dirs[..1]),
             _ => ("faults: emptied dataLogDir", &dirs[1..]),
         };
-        server.has_lost_snapshots |= may_be_partial && *lost == dirs[..1];
+        if may_be_partial && *lost == dirs[..1] {
+            (server.has_lost_snapshots, self.damaged) = (true, Some(sid));
+        }
         note!("FAULT at zk{sid}, {name}");
         count(name);
         server.disk(|disk| {

@@ -43,7 +43,7 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
             quorum.insert(sid);
         }
     }
-    // An empty voter cannot stand in for one that has more data.
+    // An empty voter cannot stand in for one that may have more data.
     let lost_disks = ensemble.lost_disks.take();
     if excuses::needs_an_empty_voter(ensemble, &quorum) {
         count("quorums with an empty voter that were repaired in whole");
@@ -71,7 +71,7 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
                 break;
             }
             if excuses::needs_an_empty_voter(ensemble, &quorum) {
-                count("excused: a quorum with an empty voter waits for a longer history");
+                count("excused: a quorum with an empty voter waits for another one");
                 break;
             }
             no_progress(ensemble, &quorum, &error)

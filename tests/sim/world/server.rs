@@ -36,7 +36,7 @@ pub struct Server {
     pub refused_at: Option<Nanos>,
     /// A code with which it may exit once. It is then disabled.
     pub expected_exit: Option<u8>,
-    /// Whether it has ever lost `dataDir` alone. With logs and no snapshot it must refuse to start.
+    /// Whether it has ever lost `dataDir` alone. With logs and no snapshot it needs a leader.
     pub has_lost_snapshots: bool,
     /// Replaces `zoo.cfg` before each start.
     pub generated_config: Option<String>,

@@ -748,3 +748,12 @@ fn a_snapshot_from_the_leader_takes_its_place_at_the_start() {
     });
     check(unfinished, "unfinished-replacement stale-epoch", "start", (3 << 32) + 2);
 }
+
+#[test]
+fn the_end_mark_shows_the_loss_of_the_newest_log() {
+    let dir = Directory::standalone(crate::persistence::StreamMode::Checked);
+    dir.put("syncedTo.a", b"");
+    assert_eq!(codes(&diagnose(&dir), 0), (vec![], vec!["start"]));
+    dir.remove(&["log.a"]);
+    assert_eq!(codes(&diagnose(&dir), 0), (vec!["no-log"], vec!["find-logs"]));
+}

@@ -136,9 +136,12 @@ impl Directory {
         directory.closed(writer)
     }
 
-    /// Ends the writer, and keeps a copy of its files.
+    /// Ends the writer, and keeps a copy of its files. As in Java's directories, no mark names their end.
     fn closed(mut self, mut writer: Writer) -> Directory {
         writer.files.close().unwrap();
+        let marks =
+            self.files().into_keys().filter(|it| it.to_string_lossy().contains("/syncedTo."));
+        marks.for_each(|mark| fs::remove_file(mark).unwrap());
         self.digests = writer.digests;
         let name = |path: PathBuf| path.file_name().unwrap().to_str().unwrap().to_owned();
         self.backup = self.files().into_iter().map(|(path, bytes)| (name(path), bytes)).collect();
@@ -239,7 +242,7 @@ impl Directory {
     /// and the digest, or the error.
     pub(super) fn start(&self) -> Result<(Zxid, u64), String> {
         let ServerDirectories { config, role, .. } = self.place();
-        let options = snap_log_options(&config.storage, true);
+        let options = snap_log_options(&config.storage);
         let disk = Arc::new(RealDisk);
         let opened = FileTxnSnapLog::new(disk, &config.data_log_dir, &config.data_dir, options);
         let mut files = opened.map_err(|error| error.to_string())?;

@@ -27,6 +27,8 @@ pub(super) struct MemberView {
     /// The members in its own files. A standalone server has none.
     pub quorum: Option<Arc<QuorumVerifier>>,
     pub may_be_read_only: bool,
+    /// Whether it says that no time ends its wait for another voter.
+    pub awaits_voter: bool,
 }
 
 /// What has passed the relay.
@@ -88,7 +90,12 @@ impl View {
         };
         let Some((leader, of_leader)) = self.0.iter().find(|(_, it)| it.state == State::Leader)
         else {
-            let waits = |it: &MemberView| it.has_no_leader() && !has_quorum(it);
+            let is_absent =
+                |id: &ServerId| self.0.keys().all(|here| ServerId((*here).into()) != *id);
+            let lacks_voter = self.0.values().filter(|it| it.awaits_voter).any(|member| {
+                member.quorum.as_ref().is_some_and(|it| it.voting_members().keys().any(is_absent))
+            });
+            let waits = |it: &MemberView| it.has_no_leader() && (lacks_voter || !has_quorum(it));
             return self.0.values().all(|it| it.state == State::Standalone || waits(it));
         };
         let mut others = self.0.iter().filter(|(id, _)| *id != leader);

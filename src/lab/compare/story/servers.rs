@@ -30,6 +30,7 @@ use crate::compare::launch::{Implementation, QUICK_START, SUPER_DIGEST, Setup};
 use crate::compare::protocol::Mode;
 use crate::ensemble::{Ensemble, Member, Peer};
 use crate::proto::Zxid;
+use crate::status::verdict::Timings;
 use crate::status::verdict::srvr_field;
 
 /// Each step ends with pings, which come every half tick. Java notices a partition after `syncLimit`,
@@ -284,6 +285,7 @@ impl<'a> Servers<'a> {
             let read_only = server.properties.iter().rfind(|it| it.key == "readonlymode.enabled");
             let member = MemberView {
                 state: server.state,
+                awaits_voter: server.state == State::Looking && server.awaits_voter(),
                 zxid,
                 side: side_of(&self.partition, *id),
                 quorum: server.quorum.clone(),
@@ -375,6 +377,12 @@ impl Server {
         // Java's standalone server opens its port before it loads its data.
         self.has_answered |= self.quorum.is_some() || self.state.serves();
         Zxid::from_hex(srvr_field(&answer, "Zxid")?.strip_prefix("0x")?)
+    }
+
+    /// Java's server answers the same with and without the argument.
+    fn awaits_voter(&self) -> bool {
+        let answer = four_letter_word(self.addr(), &format!("srvr{}", Timings::ARGUMENT), ASK_MAX);
+        answer.is_ok_and(|text| text.contains("in the runbook"))
     }
 
     /// zabkeeper answers while it loads its data, which it may still refuse. It has loaded them once it

@@ -14,6 +14,7 @@ use crate::learner::leader_link::LeaderLink;
 use crate::links::message_tracker::MessageTracker;
 use crate::links::packet_stream::{PacketReader, link_limits};
 use crate::proto::quorum::QuorumPacket;
+use crate::storage::doubt;
 use crate::zab::learner_sync::{LearnerStart, LearnerSync};
 
 impl Learner<'_> {
@@ -46,6 +47,7 @@ impl Learner<'_> {
 
     fn introduce(&mut self, leader: &QuorumServer) -> Result<(Stream, QuorumPacket), FollowError> {
         let reader = self.connect(leader.clone())?;
+        doubt::record(self.peer.epochs(), &self.database().snap_log)?;
         let start = LearnerStart {
             kind: self.kind,
             accepted_epoch: self.peer.epochs().accepted_epoch(),
@@ -56,11 +58,17 @@ impl Learner<'_> {
         let mut actions = Vec::new();
         let core = LearnerSync::new(start, &mut actions);
         let wants_snapshot = self.peer.divergence().wants_snapshot;
-        let guards = SyncGuards::new(wants_snapshot, self.is_ahead_of_leader());
+        let mut guards = SyncGuards::new(wants_snapshot, self.is_ahead_of_leader());
+        guards.is_damaged = self.database().is_damaged();
+        guards.needs_snapshot = self.needs_snapshot();
         let mut stream = Stream { reader, core, guards, actions };
         self.carry_out(&mut stream)?;
         let first = self.read_packet(&mut stream)?;
         Ok((stream, first))
+    }
+
+    pub(super) fn needs_snapshot(&mut self) -> bool {
+        self.database().is_damaged() || self.peer.divergence().has_wrong_tree
     }
 
     /// Whether the leader was elected without this server, and lacks some of its history. A designated leader

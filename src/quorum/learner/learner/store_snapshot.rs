@@ -6,6 +6,7 @@ impl Learner<'_> {
     pub(super) fn store_snapshot(&mut self) -> Result<(), FollowError> {
         // The leader has sent everything that it applied while it wrote the snapshot.
         self.db.tree_mut().set_fuzzy(false);
+        self.check_standalone_data()?;
         let written = self.write_snapshot();
         if let Err(FollowError::Snapshot(_)) = written {
             self.peer.metrics().snapshot_error_count.increment();
@@ -21,9 +22,10 @@ impl Learner<'_> {
     fn write_snapshot(&mut self) -> Result<(), FollowError> {
         // A learner asks for a snapshot if its files contradict the leader. No start may fall back
         // to those files, and the operator may want to examine them.
-        let has_asked = self.peer.divergence().wants_snapshot;
+        let has_asked = self.peer.divergence().wants_snapshot || self.needs_snapshot();
         let zxid = self.db.last_processed_zxid();
-        if has_asked || !self.database().snap_log.is_superseded_by(zxid)? {
+        let loses_writes = self.report_lost_writes(zxid)?;
+        if has_asked || loses_writes || !self.database().snap_log.is_superseded_by(zxid)? {
             self.database().write_replacement().map_err(FollowError::Snapshot)?;
             self.mark_if_copied()?;
             return Ok(self.database().snap_log.finish_replacement()?);

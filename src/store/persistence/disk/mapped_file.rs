@@ -93,6 +93,8 @@ pub(crate) struct MappedFile {
     synced_to: u64,
     /// The end of the zeros that were written after it.
     zeroed_to: u64,
+    /// Whether somebody has cut the file under a copy into the map.
+    is_cut: bool,
 }
 
 /// A mapped part of the file.
@@ -148,6 +150,7 @@ impl MappedFile {
             appended_to: 0,
             synced_to: 0,
             zeroed_to: 0,
+            is_cut: false,
         })
     }
 
@@ -243,7 +246,7 @@ impl MappedFile {
             // SAFETY: The map is private to this struct and only ever written, as plain bytes, so
             // another process that writes the file cannot break an invariant of ours. Every block
             // of the range is reserved and lies inside the file (`reserve`). If the kernel refuses a
-            // write all the same, its SIGBUS ends the process.
+            // write all the same, `bus_error` catches its SIGBUS.
             let map = unsafe { MmapOptions::new().offset(start).len(length).map_mut(&self.file)? };
             // A fault then brings in one page. Without the hint syncs are only slower.
             let _ = map.advise(memmap2::Advice::Random);
@@ -254,9 +257,25 @@ impl MappedFile {
         let window = self.window.as_mut().expect("a window is mapped");
         let from = (self.position - window.start) as usize;
         #[expect(clippy::indexing_slicing, reason = "the window covers the reserved batch")]
-        let target = &mut window.map[from..from + bytes.len()];
-        bus_error::while_copying(|| copy_records(bytes, target));
-        Ok(())
+        let copy = |map: &mut [u8]| copy_records(bytes, &mut map[from..from + bytes.len()]);
+        if bus_error::copy_into(&mut window.map, copy) {
+            return Ok(());
+        }
+        self.window = None;
+        // The log's owner finds a cut before it acknowledges the batch, and saves the data again.
+        self.is_cut |= self.is_shorter();
+        match self.is_cut {
+            true => Ok(()),
+            false => Err(io::Error::other(
+                "the system refuses a store into its map (SIGBUS). The likely cause: No space left on \
+                 device, while a copy shares the log's blocks (cp on XFS). Otherwise the disk has failed",
+            )),
+        }
+    }
+
+    /// After an I/O error the next write or sync decides.
+    fn is_shorter(&self) -> bool {
+        (&self.file).seek(SeekFrom::End(0)).is_ok_and(|end| end < self.allocated)
     }
 
     /// On a frozen file system, a store into the map waits in its page fault. Older kernels hold the
@@ -297,8 +316,7 @@ impl LogFile for MappedFile {
     }
 
     fn is_intact(&self) -> bool {
-        // After an I/O error the next write or sync decides.
-        let is_cut = (&self.file).seek(SeekFrom::End(0)).is_ok_and(|end| end < self.allocated);
+        let is_cut = self.is_cut || self.is_shorter();
         let mut mark = [0; MARK_BYTES];
         let is_overwritten = self.appended_to == self.position + MARK_BYTES as u64
             && self.file.read_exact_at(&mut mark, self.position).is_ok()
@@ -319,7 +337,9 @@ impl LogFile for MappedFile {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.write_zeros()?;
+        if !self.is_cut {
+            self.write_zeros()?;
+        }
         Ok(retry_on_intr(|| fdatasync(&self.file))?)
     }
 

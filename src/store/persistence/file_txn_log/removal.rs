@@ -70,7 +70,7 @@ impl FileTxnLog {
     }
 
     /// Java writes on at its offset, where no start finds the records. That would damage a file
-    /// which an operator has copied over the log, and a store beyond a cut ends the process.
+    /// which an operator has copied over the log.
     pub(crate) fn check_current(&mut self) {
         self.abandon_if(|file| !file.is_intact());
     }

@@ -143,7 +143,8 @@ fn a_lost_end_of_the_log_is_noticed_by_the_name_of_a_broken_snapshot() {
         other => panic!("{other:?}"),
     };
     assert_eq!(found(&disk), Zxid(12));
-    let options = SnapLogOptions { is_lost_tail_fatal: false, ..SnapLogOptions::default() };
+    let mut options = SnapLogOptions::default();
+    options.log.force_sync = false;
     assert_eq!(restore(&mut open_with(&disk, options)).unwrap().0.zxids, all());
     // A new leader's snapshot has no transaction of that name.
     disk.remove(broken).unwrap();
@@ -165,6 +166,8 @@ fn database_with_a_lost_sector(snapshot: i64) -> (SimDisk, FileTxnSnapLog) {
     log[512..1024].fill(0);
     log[2048..].fill(0);
     disk.put(path, &log);
+    // A power failure has come before the first sync.
+    disk.remove(Path::new("/data/version-2/syncedTo.64")).unwrap();
     (disk, store)
 }
 
@@ -187,6 +190,33 @@ fn a_lost_sector_is_torn_if_the_snapshot_may_be_ahead_of_the_log() {
         } else {
             assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
         }
+    }
+}
+
+#[test]
+fn a_cut_saves_its_bytes_and_more_than_a_batch_is_damage() {
+    for count in [900, 1200] {
+        let disk = SimDisk::default();
+        let mut store = open(&disk);
+        restore(&mut store).unwrap();
+        append(&mut store, 1..=count);
+        store.close().unwrap();
+        let path = Path::new("/data/version-2/log.1");
+        let mut log = disk.read(path).unwrap();
+        log[512..1024].fill(0);
+        log.truncate(log.len() - sync_mark::MARK_BYTES - 1);
+        disk.put(path, &log);
+        let restored = zxids(&disk);
+        if count > 1000 {
+            assert!(matches!(restored, Err(PersistenceError::DamagedLog { .. })), "{restored:?}");
+            assert_eq!(disk.read(path).unwrap(), log);
+            continue;
+        }
+        let next = restored.unwrap().len() + 1;
+        let saved = disk.read(Path::new(&format!("/data/version-2/replaced/torn.{next:x}")));
+        let left = disk.read(path).unwrap();
+        let whole = [&left[..left.len() - sync_mark::MARK_BYTES], &saved.unwrap()].concat();
+        assert!(log.starts_with(&whole) && log[whole.len()..].iter().all(|byte| *byte == 0));
     }
 }
 

@@ -11,8 +11,28 @@ use crate::persistence::file_names::{
 const UNSAVED_PREFIX: &str = "unsaved";
 pub(crate) const GAP_PREFIX: &str = "gapBefore";
 pub(crate) const KEPT_FROM_PREFIX: &str = "keptFrom";
-/// The mark of a log directory whose newest snapshot needs no log.
-pub const NO_LOG_FILE: &str = "awaitsFirstTxn";
+/// Up to 0.6.0, the mark of a log directory whose newest snapshot needs no log.
+pub(crate) const NO_LOG_FILE: &str = "awaitsFirstTxn";
+
+/// The names of the [end mark](super::end_mark). If a copy has left several, the last kind counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    StartsAt,
+    SyncedTo,
+    InDoubt,
+}
+
+impl End {
+    pub(crate) const ALL: [End; 3] = [End::StartsAt, End::SyncedTo, End::InDoubt];
+
+    pub(crate) fn prefix(self) -> &'static str {
+        match self {
+            End::StartsAt => "startsAt",
+            End::SyncedTo => "syncedTo",
+            End::InDoubt => "inDoubt",
+        }
+    }
+}
 
 /// The input of [`History::of`](crate::persistence::History::of). Each list is sorted by zxid.
 #[derive(Debug, Clone)]
@@ -24,6 +44,8 @@ pub struct Listing {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Marks {
+    /// At most one, unless somebody has copied files in.
+    pub(crate) ends: Vec<(End, ZxidFile)>,
     pub(crate) unsaved: Vec<ZxidFile>,
     pub(crate) gap_before: Option<ZxidFile>,
     pub(crate) awaits_first_txn: bool,
@@ -47,10 +69,15 @@ impl Listing {
             unsaved.extend(files_among(beside_logs, log_dir, UNSAVED_PREFIX));
             unsaved.sort_by_key(|mark| mark.zxid);
         }
+        let ends = End::ALL.into_iter().flat_map(|end| {
+            let files = files_among(&beside_snapshots, snap_dir, end.prefix());
+            files.into_iter().map(move |file| (end, file))
+        });
         Ok(Listing {
             snapshots: files_among(&beside_snapshots, snap_dir, SNAPSHOT_FILE_PREFIX),
             logs: logs_among(beside_logs, log_dir),
             marks: Marks {
+                ends: ends.collect(),
                 unsaved,
                 gap_before: files_among(beside_logs, log_dir, GAP_PREFIX).pop(),
                 awaits_first_txn: beside_logs.iter().any(|name| name == NO_LOG_FILE),

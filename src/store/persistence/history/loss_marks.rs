@@ -1,11 +1,7 @@
 //! Writes the empty files by which a start tells lost data from data that never existed. They need
-//! no free blocks, and Java ignores them.
+//! no free blocks, and Java ignores them. The [end mark](super::end_mark) is another one.
 //!
 //! `unsaved.ZXID` was left by 0.5.0, if it ended before it had saved removed data again.
-//!
-//! `awaitsFirstTxn` says that nothing was logged after the newest snapshot, which a leader may have
-//! sent. It lies with the logs, and goes with the next transaction. So a directory with neither the
-//! mark nor a log has lost its logs.
 //!
 //! `gapBefore.ZXID` names the newest snapshot before which the logs may lack transactions. It
 //! outlives that snapshot. A start must reach it, and no DIFF may begin before it.
@@ -16,7 +12,7 @@
 
 use std::path::Path;
 
-use super::listing::{GAP_PREFIX, KEPT_FROM_PREFIX, Listing, NO_LOG_FILE};
+use super::listing::{GAP_PREFIX, KEPT_FROM_PREFIX, Listing};
 use crate::persistence::disk::Disk;
 use crate::persistence::error::{AtPath, PersistenceError};
 use crate::persistence::file_names::ZxidFile;
@@ -35,25 +31,6 @@ pub(crate) fn unmark_unsaved(
         disk.sync_dir(dir).at("sync", dir)?;
     }
     Ok(())
-}
-
-/// Durable with the next sync of the directory.
-pub(crate) fn mark_no_log(disk: &dyn Disk, log_dir: &Path) -> Result<(), PersistenceError> {
-    let path = log_dir.join(NO_LOG_FILE);
-    if !disk.exists(&path) {
-        disk.create(&path).at("create", &path)?;
-    }
-    Ok(())
-}
-
-/// Call it once a later transaction is durable.
-pub(crate) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) {
-    let path = log_dir.join(NO_LOG_FILE);
-    if disk.exists(&path)
-        && let Err(error) = disk.remove(&path).at("remove", &path)
-    {
-        log::warn!("{error}");
-    }
 }
 
 fn gap_mark(disk: &dyn Disk, log_dir: &Path) -> Result<Option<ZxidFile>, PersistenceError> {

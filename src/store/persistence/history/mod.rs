@@ -4,10 +4,12 @@
 //! carries out those of a leader.
 
 pub(super) mod apply_txn;
+pub(super) mod end_mark;
 pub(super) mod file_content;
 pub(super) mod hidden_gap;
 pub(super) mod listing;
 pub(super) mod loss_marks;
+pub(super) mod lost_writes;
 pub(super) mod own_files;
 pub(super) mod removed_files;
 pub(super) mod replaced;
@@ -15,3 +17,4 @@ pub(super) mod replaced_cleanup;
 pub(super) mod replaced_sets;
 pub(super) mod restore_marks;
 pub(super) mod rules;
+pub(super) mod torn_tails;

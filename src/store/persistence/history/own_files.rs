@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use super::lost_writes::read_lost_writes;
 use crate::common::os::file_status::{FileId, FileStatus};
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
@@ -46,6 +47,7 @@ pub struct OwnFiles {
     /// `None` before a recovery, and while the server itself replaces files.
     expected: Mutex<Option<Arc<Expected>>>,
     reported: Mutex<Option<FileChange>>,
+    lost_writes: Mutex<Option<String>>,
     /// Stopped when the server is told to stop.
     pub shutdown: StopSignal,
 }
@@ -94,6 +96,7 @@ impl OwnFiles {
             snap_dir: snap_dir.to_owned(),
             expected: Mutex::new(Rank::Leaf, None),
             reported: Mutex::new(Rank::Leaf, None),
+            lost_writes: Mutex::new(Rank::Leaf, None),
             shutdown: StopSignal::default(),
         })
     }
@@ -135,6 +138,17 @@ impl OwnFiles {
     /// Sets that change, and returns the one before.
     pub fn set_reported(&self, change: Option<FileChange>) -> Option<FileChange> {
         std::mem::replace(&mut self.reported.lock(), change)
+    }
+
+    /// The sentence in [`lostWrites`](super::lost_writes) at the last look. Does not ask the disk.
+    pub fn lost_writes(&self) -> Option<String> {
+        self.lost_writes.lock().clone()
+    }
+
+    /// Looks at that file.
+    pub fn look_for_lost_writes(&self) {
+        let text = read_lost_writes(self.disk.as_ref(), &self.snap_dir);
+        *self.lost_writes.lock() = text;
     }
 
     /// Takes all files that are there now for the server's own.

@@ -1,9 +1,11 @@
 //! What a data directory does about lost logs: while the server runs, and at its start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::loss_marks::{limit_gap, mark_no_log, unmark_no_log};
+use super::end_mark::{EndMark, unmark_no_log};
+use super::listing::End;
+use super::loss_marks::limit_gap;
 use super::own_files::{FileChange, OwnFiles};
 use crate::persistence::error::{AtPath, PersistenceError};
 use crate::persistence::file_names::{ZxidFile, find_logs};
@@ -25,6 +27,7 @@ impl FileTxnSnapLog {
     ) -> Result<(), PersistenceError> {
         let mut last_zxid = self.last_zxid_seen();
         self.txn_log.last_durable = last_zxid;
+        self.txn_log.mark_dir = Some(self.snap_dir().to_owned());
         if self.txn_log.recent.last() != last_zxid {
             self.txn_log.recent = RecentRecords::after(last_zxid);
         }
@@ -92,29 +95,67 @@ impl FileTxnSnapLog {
     /// writes the records again that the snapshot lacks.
     pub fn continue_after_loss(&mut self, saved: Zxid) -> Result<(), PersistenceError> {
         self.txn_log.write_again(saved)?;
-        let disk = self.disk().as_ref();
         if !self.txn_log.is_open() && self.last_zxid_seen() <= saved {
-            mark_no_log(disk, self.data_log_dir())?;
+            self.end_mark()?.update(Some((End::StartsAt, saved)))?;
         }
-        disk.sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())
+        self.sync_dirs()
     }
 
-    /// Records that no log is missing, even if there is none.
-    pub fn mark_logs_complete(&self) -> Result<(), PersistenceError> {
-        let disk = self.disk().as_ref();
-        let log_dir = self.data_log_dir();
-        let snapshot = self.last_snapshot_info().map_or(Zxid(0), |info| info.zxid);
+    /// Records that nothing is missing, whatever the start has found. Call it while all appended
+    /// transactions are durable.
+    pub fn mark_complete(&self) -> Result<(), PersistenceError> {
+        let (disk, log_dir) = (self.disk().as_ref(), self.data_log_dir());
         limit_gap(disk, log_dir, self.last_zxid_seen().max(Zxid(0)))?;
-        if self.txn_log.last_durable > snapshot {
+        let end = self.present_end();
+        if !matches!(end, Some((End::StartsAt, _))) {
             // Java may have written the log.
-            unmark_no_log(disk, log_dir);
-        } else if self.loss().is_some() {
-            mark_no_log(disk, log_dir)?;
-            // A new member syncs that directory next, for its epochs.
-            if !self.is_new() || log_dir != self.snap_dir() {
-                disk.sync_dir(log_dir).at("sync", log_dir)?;
-            }
+            unmark_no_log(disk, log_dir)?;
         }
-        Ok(())
+        if self.loss().is_none() {
+            return Ok(());
+        }
+        self.end_mark()?.replace(end)?;
+        // A new member syncs that directory next, for its epochs.
+        if self.is_new() { Ok(()) } else { self.sync_snap_dir() }
+    }
+
+    /// Records durably that something is missing. Call it before the evidence of that changes.
+    pub fn mark_doubt(&self) -> Result<(), PersistenceError> {
+        self.end_mark()?.update(Some((End::InDoubt, self.last_zxid_seen())))?;
+        self.sync_snap_dir()
+    }
+
+    /// Ends that durably. The leader's history counts, even if it lacks proposals that this member once had.
+    pub fn unmark_doubt(&self) -> Result<(), PersistenceError> {
+        self.mark_saved(Zxid(i64::MAX))?;
+        limit_gap(self.disk().as_ref(), self.data_log_dir(), self.last_zxid_seen().max(Zxid(0)))?;
+        self.end_mark()?.replace(self.present_end())?;
+        self.sync_snap_dir()
+    }
+
+    /// Marks how far the files reach after a cut of the log, and the restore that follows it.
+    pub fn mark_cut(&self) -> Result<(), PersistenceError> {
+        self.end_mark()?.update(self.present_end())
+    }
+
+    fn present_end(&self) -> Option<(End, Zxid)> {
+        let snapshot = self.last_snapshot_info().map_or(Zxid(0), |info| info.zxid);
+        match self.txn_log.last_durable > snapshot {
+            true => self.txn_log.synced_end(),
+            false => Some((End::StartsAt, snapshot)),
+        }
+    }
+
+    pub(crate) fn end_mark(&self) -> Result<EndMark<'_>, PersistenceError> {
+        EndMark::find(self.disk().as_ref(), self.snap_dir())
+    }
+
+    pub(crate) fn sync_snap_dir(&self) -> Result<(), PersistenceError> {
+        self.disk().sync_dir(self.snap_dir()).at("sync", self.snap_dir())
+    }
+
+    pub(crate) fn sync_dirs(&self) -> Result<(), PersistenceError> {
+        let dirs = BTreeSet::from([self.snap_dir(), self.data_log_dir()]);
+        dirs.into_iter().try_for_each(|dir| self.disk().sync_dir(dir).at("sync", dir))
     }
 }

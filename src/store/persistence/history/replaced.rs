@@ -40,7 +40,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
-use super::loss_marks::{limit_gap, mark_gap, mark_no_log};
+use super::listing::End;
+use super::loss_marks::{limit_gap, mark_gap};
 use super::replaced_sets::{
     REPLACED_DIR, free_name, next_set_number, prepare_folder, prepare_replaced, rename_if_foreign,
 };
@@ -77,10 +78,16 @@ impl FileTxnSnapLog {
     pub fn truncate_history(&mut self, zxid: Zxid) -> Result<(), PersistenceError> {
         let _lock = self.disk().lock_dir(self.snap_dir()).at("lock", self.snap_dir())?;
         self.check_reaches(zxid)?;
+        self.read_txn_log(zxid.next())?.try_for_each(|entry| entry.map(drop))?;
         self.own_files().forget();
         self.rename_foreign_folders()?;
         limit_gap(self.disk().as_ref(), self.data_log_dir(), zxid)?;
         self.keep_log_after(zxid)?;
+        let mark = self.end_mark()?;
+        if mark.zxid() > Some(zxid) {
+            mark.update(None)?;
+            self.sync_snap_dir()?;
+        }
         self.discard_log_after(zxid)?;
         let snapshots = sort_data_dir(self.disk().as_ref(), self.snap_dir(), SNAPSHOT_FILE_PREFIX)?;
         let newer = snapshots.into_iter().filter(|file| file.zxid > zxid);
@@ -171,12 +178,12 @@ impl FileTxnSnapLog {
             let disk = self.disk().as_ref();
             unless_purged(disk, &empty, disk.remove(&empty)).at("remove", &empty)?;
         }
-        mark_no_log(self.disk().as_ref(), self.data_log_dir())?;
+        self.end_mark()?.update(Some((End::StartsAt, snapshot)))?;
         if self.last_zxid_seen() < snapshot {
             mark_gap(self.disk().as_ref(), self.data_log_dir(), snapshot)?;
         }
         // Without the marks, the next start would take the logs for lost, and vote with an older epoch.
-        self.disk().sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())?;
+        self.sync_dirs()?;
         self.log_replaced(snapshot)
     }
 
@@ -201,7 +208,9 @@ impl FileTxnSnapLog {
         self.empty_snapshot = None;
         self.own_files().forget();
         self.write_plan()?;
-        self.resume_replacement()
+        self.resume_replacement()?;
+        self.damage = None;
+        Ok(())
     }
 
     /// Lists the files that the new snapshot replaces, durably.
@@ -291,8 +300,8 @@ impl FileTxnSnapLog {
         let old = snapshots.into_iter().rev().filter(|file| file.path != to);
         set_aside(disk, self.snap_dir(), old)?;
         let logs = sort_data_dir(disk, self.data_log_dir(), LOG_FILE_PREFIX)?;
-        mark_no_log(disk, self.data_log_dir())?;
-        disk.sync_dir(self.data_log_dir()).at("sync", self.data_log_dir())?;
+        self.end_mark()?.update(Some((End::StartsAt, zxid)))?;
+        self.sync_snap_dir()?;
         limit_gap(disk, self.data_log_dir(), zxid)?;
         set_aside(disk, self.data_log_dir(), logs.into_iter().rev())?;
         remove_plan(disk, &folder)?;
@@ -516,7 +525,7 @@ mod tests {
     fn a_snapshot_from_the_leader_takes_the_place_of_everything() {
         let (disk, mut store) = database(&[3]);
         replace(&mut store, 20).unwrap();
-        assert_eq!(names(&disk, "/data/version-2"), ["awaitsFirstTxn", "snapshot.14"]);
+        assert_eq!(names(&disk, "/data/version-2"), ["snapshot.14", "startsAt.14"]);
         let aside = ["log.1", "log.6", "snapshot.0", "snapshot.3"];
         assert_eq!(names(&disk, "/data/version-2/replaced"), aside);
         assert_eq!(recover(&disk).unwrap(), (1..=20).collect::<Vec<_>>());
@@ -540,7 +549,7 @@ mod tests {
         store.commit().unwrap();
         let all =
             ["gapBefore.14", "log.1", "log.15", "log.6", "snapshot.0", "snapshot.14", "snapshot.3"];
-        assert_eq!(names(&disk, "/data/version-2"), all);
+        assert_eq!(names(&disk, "/data/version-2"), [&all[..], &["syncedTo.15"]].concat());
         assert_eq!(recover(&disk).unwrap(), (1..=21).collect::<Vec<_>>());
     }
 
@@ -821,7 +830,7 @@ mod tests {
             let after = disk.after_power_loss(Unsynced::Lost);
             assert!(purges || after.read(older).unwrap().len() > disk.read(older).unwrap().len());
             open(&after).resume_replacement().unwrap();
-            assert_eq!(names(&after, "/data/version-2"), ["snapshot.4"], "{purges}");
+            assert_eq!(names(&after, "/data/version-2"), ["snapshot.4", "startsAt.4"], "{purges}");
         }
     }
 

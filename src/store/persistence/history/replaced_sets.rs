@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use super::lost_writes::lost_writes_file;
 use crate::persistence::disk::Disk;
 use crate::persistence::error::{AtPath, PersistenceError};
 
@@ -36,12 +37,15 @@ pub fn replaced_sets(
     Ok(sets)
 }
 
-/// The sets whose files this user can remove.
+/// The sets whose files this user can remove. None while they may be the last copy of lost writes.
 pub(crate) fn removable_sets(
     disk: &dyn Disk,
     log_dir: &Path,
     snap_dir: &Path,
 ) -> Result<Vec<PathBuf>, PersistenceError> {
+    if disk.exists(&lost_writes_file(snap_dir)) {
+        return Ok(Vec::new());
+    }
     let is_foreign = |folder: PathBuf| disk.exists(&folder) && !disk.can_write(&folder);
     let mut sets = replaced_sets(disk, log_dir, snap_dir)?;
     sets.retain(|set| !is_foreign(log_dir.join(set)) && !is_foreign(snap_dir.join(set)));

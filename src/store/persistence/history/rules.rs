@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::listing::{Listing, Marks};
+use super::listing::{End, Listing, Marks};
 use crate::persistence::file_names::{ZxidFile, log_files_from};
 use crate::proto::Zxid;
 
@@ -41,10 +41,22 @@ pub enum Loss {
     UnreadableSnapshot(ZxidFile),
     /// They end before this mark of 0.5.0.
     Unsaved(ZxidFile),
-    /// They end before the snapshot that this mark of a gap names.
+    /// They end before the snapshot that this mark names.
     MissingSnapshot(ZxidFile),
+    /// The logs end before the transaction that this mark names.
+    ShortLog(ZxidFile),
+    /// This mark says that a leader has begun to make up for a loss, and has not finished.
+    InDoubt(ZxidFile),
     /// No log reaches the snapshot of this zxid, so nobody knows what followed it.
     NoLog(Zxid),
+}
+
+impl Loss {
+    /// Whether something was lost for certain. Java has no log for a leader's snapshot either, and a power
+    /// failure may leave a member's log behind its snapshot.
+    pub fn is_evidence(&self) -> bool {
+        !matches!(self, Loss::NoLog(_))
+    }
 }
 
 /// What has become of the snapshot that was the oldest when the server last looked.
@@ -112,9 +124,24 @@ impl History {
         Some((oldest, change))
     }
 
-    /// A log that makes [`Loss::NoLog`] certain. A crash can leave only the newest one empty.
+    /// A log that somebody has emptied, if logs are missing. A crash can leave only the newest one empty.
     pub fn emptied_log(&self, is_empty: impl Fn(&ZxidFile) -> bool) -> Option<&ZxidFile> {
         self.logs.iter().rev().skip(1).find(|log| is_empty(log))
+    }
+
+    /// Whether the end mark belongs to the newest files, so that no other program has written since.
+    pub(crate) fn is_marked_to_the_end(&self) -> bool {
+        let newest = self.logs.last().map_or(self.base(), |log| log.zxid);
+        self.marks.ends.last().is_some_and(|(_, mark)| mark.zxid >= newest)
+    }
+
+    /// The last transaction that a snapshot shows to be committed, if the history ends with `end`. A last
+    /// snapshot shows nothing if Java may have taken it at an election, or a leader has sent it.
+    pub(crate) fn last_committed(&self, end: Zxid) -> Option<Zxid> {
+        let is_own = matches!(self.marks.ends.last(), Some((End::SyncedTo, _)))
+            && self.is_marked_to_the_end();
+        let named = self.all_snapshots().map(|file| file.zxid);
+        named.filter(|zxid| zxid.counter() != 0 && (*zxid < end || is_own)).max()
     }
 
     /// What is missing if the logs end with `logged`, which is `Zxid::NONE` if they hold nothing.
@@ -125,11 +152,19 @@ impl History {
         // The start of an epoch has the counter 0, and is in no log.
         let unreadable = self.skipped.iter().rfind(|file| file.zxid.counter() != 0);
         let is_reached = if base.counter() == 0 { logged != Zxid::NONE } else { logged >= base };
-        let lacks_log = !is_reached && !self.marks.awaits_first_txn;
+        let end = |kind| self.marks.ends.last().filter(|it| it.0 == kind).map(|it| &it.1);
+        let needs_no_log = match self.marks.ends.last() {
+            Some((end, mark)) => *end == End::StartsAt && mark.zxid == base,
+            None => self.marks.awaits_first_txn,
+        };
+        let lacks_log = !is_reached && !needs_no_log;
         if_later(self.marks.unsaved.last())
             .map(Loss::Unsaved)
             .or(if_later(unreadable).map(Loss::UnreadableSnapshot))
             .or(if_later(self.marks.gap_before.as_ref()).map(Loss::MissingSnapshot))
+            .or(if_later(end(End::StartsAt)).map(Loss::MissingSnapshot))
+            .or(end(End::SyncedTo).filter(|it| it.zxid > logged).cloned().map(Loss::ShortLog))
+            .or(end(End::InDoubt).cloned().map(Loss::InDoubt))
             .or(lacks_log.then_some(Loss::NoLog(base)))
     }
 }
@@ -153,6 +188,21 @@ impl fmt::Display for Loss {
                 f,
                 "The snapshot of {} is missing or unreadable, and the other files end before it. If they \
                  are older on purpose, you may remove {}",
+                mark.zxid,
+                mark.path.display()
+            ),
+            Loss::ShortLog(mark) => write!(
+                f,
+                "dataLogDir has no transaction log that reaches {}, which this server had synced, so \
+                 transactions are missing: check dataLogDir, and whether its disk is mounted. If the \
+                 files are older on purpose, you may remove {}",
+                mark.zxid,
+                mark.path.display()
+            ),
+            Loss::InDoubt(mark) => write!(
+                f,
+                "This server had lost transactions after {}, and may not have all of them back, as {} \
+                 records",
                 mark.zxid,
                 mark.path.display()
             ),
@@ -223,6 +273,14 @@ mod tests {
             ("snapshot.5 gapBefore.7 awaitsFirstTxn", 6, "Some(MissingSnapshot"),
             ("snapshot.5", 4, "Some(NoLog"),
             ("snapshot.5 awaitsFirstTxn", 4, "None"),
+            ("snapshot.5 startsAt.5", -1, "None"),
+            ("snapshot.5 startsAt.3 awaitsFirstTxn", 4, "Some(NoLog"),
+            ("snapshot.5 startsAt.7", 6, "Some(MissingSnapshot"),
+            ("snapshot.5 syncedTo.3", 4, "Some(NoLog"),
+            ("snapshot.5 syncedTo.3 startsAt.5", 2, "Some(ShortLog"),
+            ("snapshot.5 syncedTo.7", 6, "Some(ShortLog"),
+            ("snapshot.5 syncedTo.7", 7, "None"),
+            ("snapshot.5 inDoubt.5 syncedTo.7", 9, "Some(InDoubt"),
             ("snapshot.100000000", 4, "None"),
             ("snapshot.100000000", -1, "Some(NoLog"),
         ] {

@@ -7,8 +7,8 @@
 //! according to its [mark](super::sync_mark).
 //!
 //! The server finds the parts of a record by the lengths that it has written, and never searches a
-//! client's data. There is one exception: a file without a mark, as Java writes it, that lacks a
-//! sector before other records.
+//! client's data. There is one exception: a file that does not end with a mark, as Java writes it,
+//! and that lacks a sector before other records.
 
 use super::log_reader::{
     FILE_HEADER_BYTES, LogReader, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER, RecordHead,
@@ -74,8 +74,13 @@ impl LogReader {
         if has_mark {
             // The writer stopped here once. Anything after belongs to a batch that lost its
             // beginning.
-            let is_torn = self.is_newest && end > start + MARK_BYTES as u64;
-            return Ok(if is_torn { LogEnd::Torn } else { LogEnd::Clean });
+            return match self.is_newest && end > start + MARK_BYTES as u64 {
+                false => Ok(LogEnd::Clean),
+                true if newest_mark.is_none() && self.exceeds_a_batch(end)? => {
+                    Ok(LogEnd::OlderThanRest)
+                }
+                true => Ok(LogEnd::Torn),
+            };
         }
         self.judge_record(start, end, newest_mark.is_some())
     }
@@ -162,15 +167,50 @@ impl LogReader {
                 "a sector is missing, and a snapshot shows that the transaction was synced",
             ));
         }
-        let floor = self.offset;
-        let mut at = end;
-        for _ in 0..=BATCH_RECORDS_MAX {
-            match self.record_before(at, floor)? {
-                Some(start) => at = start,
-                None => return Ok(LogEnd::Torn),
+        Ok(match self.exceeds_a_batch(end)? {
+            true => {
+                LogEnd::Damaged("a sector is missing, and more records follow than one batch has")
             }
+            false => LogEnd::Torn,
+        })
+    }
+
+    fn exceeds_a_batch(&mut self, end: u64) -> Result<bool, PersistenceError> {
+        Ok(self.count_whole_records(end, BATCH_RECORDS_MAX + 1)? > BATCH_RECORDS_MAX)
+    }
+
+    /// Counts up to `limit` whole records between `self.offset` and `end`, also beyond further holes.
+    pub(crate) fn count_whole_records(
+        &mut self,
+        end: u64,
+        limit: usize,
+    ) -> Result<usize, PersistenceError> {
+        /// A client can make its data look like many heads of long records. Real records that fail their
+        /// checksum do not overlap, so they need each byte once.
+        const CHECKS_PER_BYTE: u64 = 4;
+        let mut budget = CHECKS_PER_BYTE * end.saturating_sub(self.offset);
+        // The data of the unreadable record are left out if its length still shows where they end.
+        let head = RecordHead::parse(self.bytes(self.offset, RECORD_HEAD_BYTES)?);
+        let trailer = head.map(|head| self.offset + (RECORD_HEAD_BYTES + head.length) as u64);
+        let (mut at, mut count) = match trailer {
+            Some(trailer) if self.has_trailer(trailer)? => (trailer + 1, 0),
+            _ => (self.offset + 1, 0),
+        };
+        while at < end && count < limit {
+            let head = RecordHead::parse(self.bytes(at, RECORD_HEAD_BYTES)?);
+            let bytes = head.map_or(u64::MAX, |head| (RECORD_HEAD_BYTES + head.length + 1) as u64);
+            if bytes <= (end - at).min(RECORD_BYTES_MAX).min(budget)
+                && self.has_trailer(at + bytes - 1)?
+            {
+                if self.record_at(at)?.is_some() {
+                    (at, count) = (at + bytes, count + 1);
+                    continue;
+                }
+                budget -= bytes;
+            }
+            at += 1;
         }
-        Ok(LogEnd::Damaged("a sector is missing, and more records follow than one batch has"))
+        Ok(count)
     }
 
     /// Whether a sector of the record at `start` that begins before `to` holds only zeros, or the
@@ -241,32 +281,10 @@ impl LogReader {
         Ok(is_flipped_bit(self.bytes(payload, head.length)?, head.checksum))
     }
 
-    /// Whether the file ends with a whole record that lies after the unreadable one at `self.offset`.
+    /// Whether a whole record lies after the unreadable one at `self.offset`.
     pub(crate) fn has_later_record(&mut self) -> Result<bool, PersistenceError> {
         let Some(end) = self.content_end(self.offset)? else { return Ok(false) };
-        let end = self.mark_before(end)?.map_or(end, |(position, _)| position);
-        Ok(self.record_before(end, self.offset)?.is_some() && !self.is_written_now()?)
-    }
-
-    /// The start of the whole record that ends at `end`, if there is one after `floor`.
-    fn record_before(&mut self, end: u64, floor: u64) -> Result<Option<u64>, PersistenceError> {
-        /// A client can make its data look like many heads of the same record.
-        const CANDIDATES_MAX: usize = 4;
-        let around = RECORD_HEAD_BYTES as u64 + 1;
-        let mut candidates = 0;
-        let lowest = floor.max(end.saturating_sub(RECORD_BYTES_MAX));
-        let mut start = end.saturating_sub(around + TXN_HEADER_BYTES as u64);
-        while start > lowest && candidates < CANDIDATES_MAX {
-            let head = RecordHead::parse(self.bytes_backwards(start, RECORD_HEAD_BYTES)?);
-            if head.is_some_and(|head| start + around + head.length as u64 == end) {
-                if self.record_at(start)?.is_some() {
-                    return Ok(Some(start));
-                }
-                candidates += 1;
-            }
-            start -= 1;
-        }
-        Ok(None)
+        Ok(self.count_whole_records(end, 1)? > 0 && !self.is_written_now()?)
     }
 }
 

@@ -143,20 +143,6 @@ impl LogReader {
         &self.window[place]
     }
 
-    /// Like [`bytes`](Self::bytes), for callers that read backwards: loads the bytes before as
-    /// well.
-    pub(crate) fn bytes_backwards(
-        &mut self,
-        offset: u64,
-        bytes: usize,
-    ) -> Result<&[u8], PersistenceError> {
-        if offset < self.window_start {
-            let back = (WINDOW_BYTES / 2) as u64;
-            self.bytes(offset.saturating_sub(back), WINDOW_BYTES)?;
-        }
-        self.bytes(offset, bytes)
-    }
-
     /// The payload, in the window, of the record at `offset`, if the record is whole: length,
     /// trailer and checksum match.
     pub(crate) fn record_at(
@@ -200,7 +186,11 @@ impl LogReader {
 
     /// Whether a record can end with the byte at `offset`. Checked before reading a long record,
     /// because a damaged length may claim 2 GiB.
-    fn has_trailer(&mut self, offset: u64) -> Result<bool, PersistenceError> {
+    pub(crate) fn has_trailer(&mut self, offset: u64) -> Result<bool, PersistenceError> {
+        let place = offset.checked_sub(self.window_start).and_then(|it| usize::try_from(it).ok());
+        if let Some(byte) = place.and_then(|place| self.window.get(place)) {
+            return Ok(*byte == RECORD_TRAILER);
+        }
         let mut trailer = [0];
         let count = read_full(self.file.as_mut(), offset, &mut trailer).at("read", &self.path)?;
         Ok(count == 1 && trailer == [RECORD_TRAILER])

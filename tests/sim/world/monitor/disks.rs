@@ -22,9 +22,11 @@ pub struct Durable {
     pub newest_snapshot: Zxid,
     pub accepted_epoch: Epoch,
     pub current_epoch: Epoch,
-    /// From the loss of `dataLogDir` until the server has a log again.
+    /// From the loss of `dataLogDir` until the server has a leader's history again.
     pub has_lost_logs: bool,
-    /// `currentEpoch` at that loss. It promises no history any more.
+    /// Whether its files have proved that loss.
+    pub has_evidence: bool,
+    /// `currentEpoch` at that loss. It promises no history until then.
     outdated_epoch: Epoch,
     epoch_in_file: Epoch,
     activated_config: Zxid,
@@ -39,12 +41,21 @@ pub struct Disks {
     lost: Vec<(Sid, Zxid)>,
     /// The servers that have lost files, and have had no leader since.
     unrepaired: BTreeSet<Sid>,
+    /// Whether epochs begin with a counter other than 0, so that their first snapshot names no transaction.
+    skips_zxids: bool,
 }
 
 impl Disks {
     pub fn new(settings: &Settings) -> Disks {
         let log_dir = format!("{}/version-2", settings.data_log_dir);
-        Disks { log_dir, servers: BTreeMap::new(), lost: Vec::new(), unrepaired: BTreeSet::new() }
+        let (servers, lost, unrepaired) = Default::default();
+        Disks {
+            log_dir,
+            servers,
+            lost,
+            unrepaired,
+            skips_zxids: settings.has_option("testingonly"),
+        }
     }
 
     pub fn of(&self, sid: Sid) -> Durable {
@@ -65,12 +76,18 @@ impl Disks {
     /// A start that takes whole files for a loss votes with its snapshot's epoch. That is harmless only
     /// if it has promised no later one, as after a crash right behind a leader's snapshot.
     pub fn on_log(&mut self, sid: Sid, line: &str) -> Verdict {
+        // The other rules fail before a committed transaction is lost.
+        if line.contains("has given up transactions") && !self.skips_zxids {
+            return Err((NO_FALSE_LOSS, line.to_owned()));
+        }
         if self.unrepaired.contains(&sid) {
             if line.starts_with("Peer state changed") && line.ends_with("broadcast") {
                 self.unrepaired.remove(&sid);
             }
         } else if line.starts_with("Snapshot loaded") {
             tally::checked(NO_FALSE_LOSS);
+        } else if line.contains("This server does not count until") {
+            return Err((NO_FALSE_LOSS, line.to_owned()));
         } else if line.contains("This server counts as empty") {
             let Durable { current_epoch, newest_snapshot, .. } = self.of(sid);
             let is_harmless = current_epoch <= newest_snapshot.epoch();
@@ -84,10 +101,13 @@ impl Disks {
         history.forget_leader(sid);
         self.unrepaired.insert(sid);
         self.lost.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
+        let has_mark = |name| stored::has_mark(View::Live, disk, name);
+        let lacks_logs = !stored::has_logs(disk, &self.log_dir) && !has_mark("startsAt");
         let has_lost_logs =
-            stored::lacks_logs(disk, &self.log_dir) && stored::number(disk, "acceptedEpoch")? > 0;
+            (lacks_logs || has_mark("inDoubt")) && stored::number(disk, "acceptedEpoch")? > 0;
         let durable = &mut self.servers.entry(sid).or_default().0;
         durable.has_lost_logs = has_lost_logs;
+        durable.has_evidence = has_lost_logs && (has_mark("syncedTo") || has_mark("inDoubt"));
         if has_lost_logs {
             // A process that was killed before the loss may have left an epoch that is not durable yet.
             durable.outdated_epoch = Epoch(stored::number_in(View::Live, disk, "currentEpoch")?);
@@ -107,20 +127,21 @@ impl Disks {
         let in_file = Epoch(stored::number(disk, "currentEpoch")?);
         let end = logs.end(disk, &self.log_dir, history)?.unwrap_or(durable.end);
         // A log without a transaction does not count, because a start removes it.
+        let has_mark = |name| stored::has_mark(View::Durable, disk, name);
         let has_lost_logs = durable.has_lost_logs
-            && end <= newest_snapshot
-            && !stored::needs_no_log(disk, &self.log_dir);
+            && (has_mark("inDoubt") || end <= newest_snapshot && !has_mark("startsAt"));
         let has_outdated_epoch = has_lost_logs && in_file <= durable.outdated_epoch;
         let new = Durable {
             end,
             newest_snapshot,
             accepted_epoch: Epoch(stored::number(disk, "acceptedEpoch")?),
             current_epoch: if has_outdated_epoch {
-                newest_snapshot.epoch().min(in_file)
+                end.max(newest_snapshot).epoch().min(in_file)
             } else {
                 in_file
             },
             has_lost_logs,
+            has_evidence: durable.has_evidence,
             outdated_epoch: durable.outdated_epoch,
             epoch_in_file: in_file,
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),
@@ -137,9 +158,10 @@ impl Disks {
             "epochs-never-fall",
             "{old:?} becomes {new:?}"
         );
-        // Only at this moment: a later leader may cut off what this epoch has not committed. An epoch
-        // from before a loss of logs promises nothing, as in Java (`tests/ensemble/election/lost_logs.rs`).
-        if epoch > old.current_epoch.max(new.outdated_epoch) {
+        // Only at this moment: a later leader may cut off what this epoch has not committed. Without evidence
+        // of the loss, the epoch from before it returns with the first part of the logs, as in Java.
+        let is_excused = epoch <= new.outdated_epoch && (new.has_lost_logs || !new.has_evidence);
+        if epoch > old.current_epoch && !is_excused {
             if !history.has_leader(epoch) {
                 // It has told no learner yet.
                 history.elect(epoch, sid, Durable { current_epoch: old.current_epoch, ..new })?;

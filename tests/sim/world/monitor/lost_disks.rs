@@ -89,6 +89,11 @@ impl LostDisks {
         }
     }
 
+    /// A voter that knows of its loss waits without a limit, so no fault excuses anything.
+    pub fn on_evidence(&mut self, sid: Sid) {
+        self.copies.remove(&sid);
+    }
+
     pub fn on_delay(&mut self, one: Sid, other: Sid, until: Nanos) {
         for pair in [(one, other), (other, one)] {
             let known = self.delayed_until.entry(pair).or_default();
@@ -124,8 +129,8 @@ impl LostDisks {
                 || !has_dns
                 || !network.names.contains_key(&format!("zk{sid}"))
         };
-        // A voter whose disk hangs cannot end its role, and so cannot vote. Java loses those writes too
-        // (`tests/ensemble/election/empty_voters.rs`).
+        // A voter whose disk hangs cannot end its role, and so cannot vote. A candidate that has run all the
+        // time then goes on, as Java does (`tests/ensemble/election/empty_voters.rs`).
         let hangs = |sid: Sid| {
             let name = format!("zk{sid}");
             kernel.hosts.iter().any(|host| host.name == name && host.disk.sync_time > limit)

@@ -57,7 +57,11 @@ impl Monitor {
     pub fn on_lost_disk(&mut self, kernel: &mut Kernel, sid: Sid) {
         self.check(kernel, |Monitor { facts, lost_disks, .. }, kernel| {
             lost_disks.on_loss(facts, sid);
-            facts.disks.replace(sid, &kernel.hosts[usize::from(sid)].disk, &mut facts.history)
+            facts.disks.replace(sid, &kernel.hosts[usize::from(sid)].disk, &mut facts.history)?;
+            if facts.disks.of(sid).has_evidence {
+                lost_disks.on_evidence(sid);
+            }
+            Ok(())
         });
     }
 

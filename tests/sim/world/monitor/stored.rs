@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zabkeeper::persistence::{FILE_HEADER_BYTES, NO_LOG_FILE, RECORD_HEAD_BYTES, RECORD_TRAILER};
+use zabkeeper::persistence::{FILE_HEADER_BYTES, RECORD_HEAD_BYTES, RECORD_TRAILER};
 use zabkeeper::proto::Zxid;
 
 use super::history::History;
@@ -85,13 +85,14 @@ fn record(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
     (!payload.is_empty() && bytes.get(end) == Some(&RECORD_TRAILER)).then_some((payload, end + 1))
 }
 
-/// Whether `dir` has neither a log nor the mark that it needs none.
-pub fn lacks_logs(disk: &Disk, dir: &str) -> bool {
-    !needs_no_log(disk, dir) && numbered(disk, dir, "log.").is_empty()
+pub fn has_logs(disk: &Disk, dir: &str) -> bool {
+    !numbered(disk, dir, "log.").is_empty()
 }
 
-pub fn needs_no_log(disk: &Disk, dir: &str) -> bool {
-    disk.read(View::Durable, &format!("{dir}/{NO_LOG_FILE}")).is_some()
+/// Whether the end mark has this name, such as `startsAt`.
+pub fn has_mark(view: View, disk: &Disk, name: &str) -> bool {
+    let Ok(dir) = disk.find(view, ROOT, SNAPSHOTS) else { return false };
+    disk.inode(dir).entries(view).keys().any(|file| file.starts_with(name))
 }
 
 /// One whose name is durable before its content does not count.

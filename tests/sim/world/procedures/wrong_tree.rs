@@ -97,6 +97,12 @@ fn copy_wrong_tree(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     stop(ensemble, &members);
     falsify(ensemble, wrong, &value);
     steps::empty(ensemble, copy);
+    // Otherwise it would wait for the third voter, and would know that its snapshot is wrong.
+    for (path, _) in steps::data_files(ensemble, wrong) {
+        if ["Epoch", "/syncedTo.", "/startsAt."].iter().any(|name| path.contains(name)) {
+            ensemble.server(wrong).disk(|disk| disk.delete(&path));
+        }
+    }
     start(ensemble, &[wrong, copy]);
     steps::expect(ensemble, "the copy is made", |ensemble| steps::has_role(ensemble, copy));
     if ensemble.rng.is_one_in(2) {
@@ -113,8 +119,8 @@ fn copy_wrong_tree(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     stop(ensemble, &members);
     steps::empty(ensemble, wrong);
     steps::empty(ensemble, copy);
-    start(ensemble, &[right, copy]);
-    data.write(ensemble, &[copy]);
+    start(ensemble, &[right]);
+    ensemble.wait(ensemble.settings.tick);
     start(ensemble, &members);
 }
 

@@ -51,6 +51,12 @@ pub fn cut_a_log(ensemble: &mut Ensemble, Roles { leader, followers }: &Roles) {
             log::has_logged(*leader, since, "Read-only server started")
                 && admin.command("GET", "snapshot?streaming=false", &[]).is_ok()
         });
+        // Java leaves no end mark. With one, the snapshot would count as committed, and stop the cut.
+        for (path, _) in steps::data_files(ensemble, *leader) {
+            if path.contains("/syncedTo.") {
+                ensemble.server(*leader).disk(|disk| disk.delete(&path));
+            }
+        }
     }
     if ensemble.rng.is_one_in(2) {
         ensemble.inject(Fault::Killed(*leader), 0);

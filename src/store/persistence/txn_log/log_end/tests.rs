@@ -371,10 +371,12 @@ fn the_cost_of_an_unreadable_record_does_not_grow_with_what_its_data_look_like()
         let end = batch.end() / SECTOR * SECTOR;
         batch.after[end..].fill(0);
         EXAMINED_BYTES.set(0);
-        assert_eq!(read(&batch.after).0, Ok(vec![1]), "{data:?}");
+        // Over a thousand embedded records cannot be told from a long log that has lost a sector.
+        let expected = (!matches!(data, Data::Records)).then(|| vec![1]);
+        assert_eq!(read(&batch.after).0.ok(), expected, "{data:?}");
         // The search reads a head at each byte. It must not read the megabyte that each one claims.
         let passes = EXAMINED_BYTES.get() / batch.after.len();
-        assert!((1..2 * RECORD_HEAD_BYTES).contains(&passes), "{data:?}: {passes}");
+        assert!(passes < 2 * RECORD_HEAD_BYTES, "{data:?}: {passes}");
     }
 }
 

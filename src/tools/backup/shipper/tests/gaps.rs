@@ -148,9 +148,8 @@ fn a_backup_takes_the_snapshot_that_a_java_follower_has_got() {
             backup.poll(&server, false);
         }
         server.store_leaders_snapshot(true);
-        for mark in ["gapBefore.28", "awaitsFirstTxn"] {
-            server.disk.remove(&server.source().log_dir.join(mark)).unwrap();
-        }
+        server.disk.remove(&server.source().log_dir.join("gapBefore.28")).unwrap();
+        server.disk.remove(&server.source().snap_dir.join("startsAt.28")).unwrap();
         if !is_idle {
             server.begin_epoch();
         }

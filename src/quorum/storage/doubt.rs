@@ -1,0 +1,73 @@
+//! The one rule for a member whose start finds its files not whole: **a voter with evidence that it may have
+//! lost something does not count until a leader has synchronised it.** No clock and no restart ends that.
+//! Java refuses to start, or votes as usual.
+//!
+//! - With damaged files it has no tree. It votes like a server without a database (ZOOKEEPER-261), joins a
+//!   leader that was elected without it, and takes that leader's snapshot. It exits if too many are damaged.
+//! - If it only lacks files, or its epochs are wrong, it has a true beginning of its history. It offers that,
+//!   and [counts](crate::guards::known_histories) once every other voter has shown that it has no more than
+//!   the candidate.
+//!
+//! The start leaves the evidence in place, because the operator may still mount a disk or repair the files.
+//! A snapshot without epoch files is no loss: an operator has put it there.
+
+use std::io;
+
+use super::epoch_files::{Doubt, EpochFiles, StartEpochs};
+use super::quorum_database::QuorumDatabase;
+use crate::persistence::{FileTxnSnapLog, PersistenceError};
+use crate::proto::Epoch;
+
+/// Loads the epochs at the start, and judges the files. Errors: those of [`EpochFiles::load`].
+pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
+    let (files, last_logged) = (&database.snap_log, database.last_logged_zxid());
+    let stored = StartEpochs::read_leniently(files.snap_dir(), last_logged)?;
+    let had_leader = stored.accepted.in_file > Some(Epoch(0)) && !stored.is_just_restored();
+    let loss = files.loss().filter(|_| had_leader);
+    let missing = || format!("{} has no currentEpoch", files.snap_dir().display());
+    let wrong_epochs = stored.fault.clone().or(stored.lacks_current().then(missing));
+    let wrong_epochs = wrong_epochs.filter(|_| files.has_other_voters);
+    if let Some(why) = files.damage.clone().or(wrong_epochs) {
+        log::error!(
+            "{why}. This server does not count until it has synchronised with a leader, which repairs its \
+             files. If the others cannot elect one, run `zabkeeper doctor` on all members"
+        );
+        return EpochFiles::untrusted(files.snap_dir(), &stored, last_logged);
+    }
+    let Some(loss) = loss else {
+        files.mark_complete().map_err(io::Error::other)?;
+        return EpochFiles::load(files.snap_dir(), last_logged);
+    };
+    let (doubt, until) = match loss.is_evidence() {
+        true => (Doubt::Evidence, "does not count"),
+        false => (Doubt::Possible, "counts as empty"),
+    };
+    log::warn!(
+        "{}: {loss}. This server {until} until it has synchronised with a leader",
+        files.data_log_dir().display()
+    );
+    let epochs = EpochFiles::load(files.snap_dir(), last_logged)?;
+    epochs.fall_back_to(last_logged, doubt);
+    Ok(epochs)
+}
+
+/// Call it before a new epoch changes any file, and so the evidence.
+pub(crate) fn record(epochs: &EpochFiles, files: &FileTxnSnapLog) -> Result<(), PersistenceError> {
+    if epochs.doubt() == Some(Doubt::Evidence) { files.mark_doubt() } else { Ok(()) }
+}
+
+/// Called when the member has the history of a new epoch on its disk.
+pub(crate) fn end(epochs: &EpochFiles, files: &FileTxnSnapLog) -> Result<(), PersistenceError> {
+    if epochs.doubt().is_none() {
+        return Ok(());
+    }
+    let path = files.snap_dir().to_owned();
+    epochs.end_doubt().map_err(|source| PersistenceError::Io {
+        action: "write the epochs in",
+        path,
+        source,
+    })?;
+    files.unmark_doubt()?;
+    log::info!("This server has the history of its ensemble, and counts again");
+    Ok(())
+}

@@ -1,0 +1,73 @@
+//! The one empty file beside the snapshots whose name says how far this server's files must reach. It lies
+//! in `dataDir`, so it outlives the logs. Java ignores it.
+//!
+//! | Name | Meaning | Given |
+//! | --- | --- | --- |
+//! | `syncedTo.ZXID` | the logs have had this transaction | after the first sync of each log, and at a stop |
+//! | `startsAt.ZXID` | nothing was logged after this snapshot | with a leader's snapshot, and after lost logs |
+//! | `inDoubt.ZXID` | the member has lost something after this zxid | before a leader changes its files |
+//!
+//! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
+//! purpose, the name changes durably.
+
+use std::path::Path;
+
+use super::listing::{End, Listing, NO_LOG_FILE};
+use crate::persistence::disk::Disk;
+use crate::persistence::error::{AtPath, PersistenceError};
+use crate::persistence::file_names::ZxidFile;
+use crate::proto::Zxid;
+
+/// The mark in a directory, as it was just listed. Changes are durable with the next sync of the directory.
+pub(crate) struct EndMark<'a> {
+    disk: &'a dyn Disk,
+    snap_dir: &'a Path,
+    found: Vec<(End, ZxidFile)>,
+}
+
+impl<'a> EndMark<'a> {
+    pub(crate) fn find(disk: &'a dyn Disk, snap_dir: &'a Path) -> Result<Self, PersistenceError> {
+        Ok(EndMark { disk, snap_dir, found: Listing::read(disk, snap_dir, snap_dir)?.marks.ends })
+    }
+
+    /// The zxid in its name; `None` if there is no mark.
+    pub(crate) fn zxid(&self) -> Option<Zxid> {
+        self.found.iter().map(|(_, file)| file.zxid).max()
+    }
+
+    /// Whether it says that no log is needed. That would hide the loss of a later one.
+    pub(crate) fn excuses_logs(&self) -> bool {
+        matches!(self.found.last(), Some((End::StartsAt, _)))
+    }
+
+    /// Like [`replace`](Self::replace), but a doubt stays.
+    pub(crate) fn update(self, new: Option<(End, Zxid)>) -> Result<(), PersistenceError> {
+        match self.found.last() {
+            Some((End::InDoubt, _)) => Ok(()),
+            _ => self.replace(new),
+        }
+    }
+
+    /// Gives it another name, or removes it.
+    pub(crate) fn replace(mut self, new: Option<(End, Zxid)>) -> Result<(), PersistenceError> {
+        let disk = self.disk;
+        let old = new.and_then(|_| self.found.pop());
+        for (_, file) in &self.found {
+            disk.remove(&file.path).at("remove", &file.path)?;
+        }
+        let Some((end, zxid)) = new else { return Ok(()) };
+        let path = self.snap_dir.join(format!("{}.{:x}", end.prefix(), zxid.0.max(0)));
+        match old {
+            Some((_, old)) if old.path == path => Ok(()),
+            Some((_, old)) => disk.rename(&old.path, &path).at("rename", &old.path),
+            None => disk.create(&path).map(drop).at("create", &path),
+        }
+    }
+}
+
+/// Removes the mark that releases up to 0.6.0 had in place of `startsAt`. Call it once a later transaction
+/// is durable.
+pub(crate) fn unmark_no_log(disk: &dyn Disk, log_dir: &Path) -> Result<(), PersistenceError> {
+    let path = log_dir.join(NO_LOG_FILE);
+    if disk.exists(&path) { disk.remove(&path).at("remove", &path) } else { Ok(()) }
+}
