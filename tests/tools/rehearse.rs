@@ -212,6 +212,16 @@ fn a_recording_must_be_of_these_data_which_may_come_from_a_backup() {
 }
 
 #[test]
+fn a_backup_with_a_doubt_names_the_command_that_accepts_it() {
+    let site = Site::start(Target::Zabkeeper, &[]);
+    site.shell("mkdir -p bare/version-2 && cp data/version-2/snapshot.0 bare/version-2");
+    let dir = site.server.dir().display();
+    zabkeeper(&format!("backup --data-dir {dir}/bare --to {dir}/backup"));
+    let text = Outcome::of(&mut site.command("--from backup"));
+    assert!(format!("{text:?}").contains("Only `zabkeeper restore` has --history"), "{text:?}");
+}
+
+#[test]
 fn wrong_input_and_too_little_memory_are_refused() {
     let site = Site::start(Target::Zabkeeper, &[]);
     fs::File::create(site.path("huge")).unwrap().set_len(1 << 40).unwrap();

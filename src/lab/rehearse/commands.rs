@@ -121,6 +121,12 @@ fn run_restore(view: &Path, last: Option<Zxid>, to: &Path, is_dry: bool) -> anyh
     command.arg("--from").arg(view).arg("--to-data-dir").arg(to);
     command.args(last.map(|zxid| format!("--to-zxid={zxid}"))).args(is_dry.then_some("--dry-run"));
     let answer = answer(&mut command)?;
-    ensure!(answer.get("error").is_none(), "the backup: {}", text(&answer, "error"));
+    let error = text(&answer, "error");
+    ensure!(
+        !error.contains("--history"),
+        "the backup: {error}. Only `zabkeeper restore` has --history: restore with it, back the result \
+         up into a new folder, and give that to --from"
+    );
+    ensure!(answer.get("error").is_none(), "the backup: {error}");
     answer.get("bytes").and_then(Value::as_u64).context("the restore has not told its size")
 }
