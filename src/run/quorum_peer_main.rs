@@ -29,11 +29,9 @@ use crate::common::os::exit_code::ExitCode;
 use crate::common::text::krb5_conf;
 use crate::inspect::command_line::CommandLine;
 use crate::inspect::config_check;
+use crate::persistence::user_process::configuration_arguments;
 use crate::quorum::membership::CurrentMembership;
 use crate::server::report::environment;
-
-/// An argument without effect. The start scripts pass it, because operators' scripts look for it.
-const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
 
 /// The syntax and its errors are Java's, so clap has no part in them.
 const HELP: &str = "\
@@ -148,8 +146,7 @@ fn parse_config(args: Vec<String>) -> Result<(Invocation, Mode), ExitCode> {
     };
     refuse_huge_pages();
     let system = &line.system;
-    let counts = |arg: &&String| !arg.starts_with('-') && *arg != MAIN_CLASS;
-    let args: Vec<_> = line.arguments.iter().filter(counts).cloned().collect();
+    let args = configuration_arguments(&line.arguments);
     let krb5_conf = krb5_conf::set_environment(system);
     logging::init(&LoggingSettings::of_properties(system));
     // The file may choose the format of the log, so it is read before the first line.

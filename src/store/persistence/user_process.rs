@@ -14,6 +14,8 @@ use crate::common::text::properties;
 
 /// A real configuration is shorter.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
+/// An argument without effect. The start scripts pass it, because operators' scripts look for it.
+const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
 
 /// The id of a process that uses directories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,7 +80,8 @@ impl Directories {
         match process.resolve(Path::new(".")) {
             Ok(there) => serves(&args, Some(&there), &self.dirs),
             Err(CannotTell::Absent) => Some(false), // The process has ended.
-            Err(_) => serves(&args, None, &self.dirs),
+            // Other programs have a command `server` too.
+            Err(_) => serves(&args, None, &self.dirs).or((!has_known_name(&args)).then_some(false)),
         }
     }
 }
@@ -147,16 +150,29 @@ fn is_server(args: &[&str]) -> bool {
     server_arguments(args).is_some()
 }
 
-/// What follows the command or the main class, if this command line starts a server.
+/// Whether the program or its main class is named as ZooKeeper's.
+fn has_known_name(args: &[&str]) -> bool {
+    args.first().is_some_and(|program| program.ends_with("zabkeeper"))
+        || args.iter().any(|arg| is_main_class(arg))
+}
+
+fn is_main_class(arg: &str) -> bool {
+    arg.starts_with("org.apache.zookeeper.server.") && arg.ends_with("Main")
+}
+
+/// What follows the command or the main class, if this command line may start a server. Our binary
+/// may have any name.
 pub fn server_arguments<'a>(args: &'a [&'a str]) -> Option<&'a [&'a str]> {
-    if let [program, "server", rest @ ..] = args
-        && program.ends_with("zabkeeper")
-    {
+    if let [_, "server", rest @ ..] = args {
         return Some(rest);
     }
-    let is_main =
-        |arg: &&str| arg.starts_with("org.apache.zookeeper.server.") && arg.ends_with("Main");
-    args.get(args.iter().position(is_main)? + 1..)
+    args.get(args.iter().position(|arg| is_main_class(arg))? + 1..)
+}
+
+/// Those arguments of a server that name its configuration: a file, or a port and a directory.
+pub fn configuration_arguments(args: &[impl AsRef<str>]) -> Vec<String> {
+    let counts = |arg: &&str| !arg.starts_with('-') && *arg != MAIN_CLASS;
+    args.iter().map(AsRef::as_ref).filter(counts).map(str::to_owned).collect()
 }
 
 /// The directories in a configuration file; none if this is no such file.
@@ -221,6 +237,7 @@ mod tests {
         check("sh -s org.apache.zookeeper.server.quorum.QuorumPeerMain other.cfg", false);
         check("sh -s org.apache.zookeeper.server.PurgeTxnLog data", false);
         assert!(is_server(&["/usr/bin/zabkeeper", "server", "zoo.cfg"]));
+        assert!(is_server(&["zabkeeper-0.7", "server", "zoo.cfg"]));
         assert!(!is_server(&["zabkeeper", "doctor", "zoo.cfg"]));
     }
 
