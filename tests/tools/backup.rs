@@ -5,6 +5,7 @@ mod copies;
 mod doubts;
 mod full_disk;
 mod missing_logs;
+mod processes;
 mod site;
 mod undo;
 

@@ -182,7 +182,8 @@ pub(super) struct ShipArgs {
     /// own keys if that has only TLS.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = client_address)]
     pub(super) server: Option<HostPort>,
-    /// How long a single run waits for a member to have a leader, and to log what it has served.
+    /// How long a single run waits for the server to answer, to have a leader, and to log what it has
+    /// served.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = timeout)]
     pub(super) timeout: Duration,
     #[command(flatten)]

@@ -122,7 +122,8 @@ pub(super) fn run(args: &ShipArgs, out: &mut Output) -> Result<ExitCode, ToolErr
         ship_from_oldest(&source, &store, out)?;
     }
     let keep_ms = args.keep.and_then(|keep| i64::try_from(keep.as_millis()).ok());
-    let shipper = Shipper::new(source.clone(), store.clone(), keep_ms);
+    let shipper = Shipper::new(source.clone(), store.clone(), keep_ms)
+        .allowing_missing_log(args.allow_missing_log);
     let (place, answer_timeout) =
         ((args.server.clone(), security), args.timeout.min(SHORT_TIMEOUT));
     let server = SourceServer::new((data_dir, log_dir), config, place, answer_timeout);
@@ -179,7 +180,7 @@ impl Backup<'_> {
         }
     }
 
-    /// Polls until the backup is current, or will not get so. `timeout` is for a member.
+    /// Polls until the backup is current, or will not get so. `timeout` is for a server that runs.
     fn catch_up(
         &mut self,
         timeout: Duration,
@@ -204,9 +205,12 @@ impl Backup<'_> {
             let is_late =
                 *deadline.get_or_insert_with(|| Instant::now() + timeout) <= Instant::now();
             let verdict = self.judge(&question);
-            let is_unconfirmed = matches!(question.answer, Answer::Unconfirmed(_));
-            // A member may apply a transaction before it has logged it.
-            let may_lag = matches!(question.answer, Answer::Serves { is_member: true, .. });
+            let is_unconfirmed =
+                matches!(question.answer, Answer::Unconfirmed(_) | Answer::Unanswered(_));
+            // A member may apply a transaction before it has logged it. Without a log, a snapshot that
+            // Java is still writing looks like a loss.
+            let may_lag = matches!(question.answer, Answer::Serves { is_member, .. }
+                if is_member || self.args.allow_missing_log);
             let is_over = match verdict {
                 Ok(_) => !self.shipper.is_waiting() || polls >= POLLS_MAX,
                 Err(_) if (is_unconfirmed || may_lag) && !is_late => false,
@@ -285,8 +289,10 @@ impl Backup<'_> {
                 said.extend(success.is_of_stopped_member.then(|| stopped_member(success)));
                 questions.lacks_since = None;
             }
+            // That a member has left is no lag, and the others may be gone at the next question.
             Err(doubt)
-                if questions.lacks_since.get_or_insert_with(Instant::now).elapsed() >= LAG_MAX =>
+                if questions.lacks_since.get_or_insert_with(Instant::now).elapsed() >= LAG_MAX
+                    || matches!(question.answer, Answer::Left(_)) =>
             {
                 if !std::mem::replace(&mut questions.is_reported, true) {
                     said.push(lack(&doubt));

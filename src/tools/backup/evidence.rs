@@ -2,7 +2,7 @@
 //!
 //! The end of the readable files proves nothing: logs may lie elsewhere, be removed, or have a hole.
 //! So a backup is current only if it has reached what the server has served, or if the files of a
-//! server that does not answer are whole.
+//! stopped server are whole.
 
 use super::manifest::Doubt;
 use crate::proto::Zxid;
@@ -14,9 +14,12 @@ pub(super) enum Answer {
     Serves { zxid: Zxid, is_member: bool },
     /// A member runs, and is not known to have a leader. Carries the cause.
     Unconfirmed(String),
+    /// A server that is not known as a member does not answer, and nothing shows that it has stopped.
+    /// Carries the cause.
+    Unanswered(String),
     /// A member is stopped while others run. Carries their last transaction, if they tell it.
     Left(Option<Zxid>),
-    /// Nobody answers. `is_member` is `None` without the server's configuration.
+    /// It is stopped, or is seen to write to these very files. `is_member` is `None` without the server's configuration.
     Silent { is_member: Option<bool> },
     /// It is an observer that keeps no log, and does not serve.
     KeepsNoLog,
@@ -60,7 +63,8 @@ pub(super) enum Current {
 
 /// `answer` must be older than the poll. `hint` names a likely cause of a missing log, with its fix.
 pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Current, Doubt> {
-    let doubt = |served, why| Err(Doubt { served, why });
+    let doubt = |served, why| Err(Doubt { served, needs_answer: false, why });
+    let unconfirmed = |needs_answer, why| Err(Doubt { served: None, needs_answer, why });
     match *answer {
         // The start of an epoch is in no log.
         Answer::Serves { zxid, .. } if zxid.counter() == 0 && copied.last < Some(zxid) => {
@@ -76,8 +80,12 @@ pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Curr
             )
         }
         Answer::Serves { .. } => check_end(copied).map(|()| Current::AsAsked),
-        Answer::Unconfirmed(ref cause) => doubt(
-            None,
+        Answer::Unanswered(ref cause) => unconfirmed(
+            copied.is_of_member,
+            format!("The server may have later writes than these files: {cause}"),
+        ),
+        Answer::Unconfirmed(ref cause) => unconfirmed(
+            true,
             format!(
                 "The member may lack later writes of its ensemble: {cause}. `zabkeeper status` shows a \
                  member that serves"
@@ -86,14 +94,16 @@ pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Curr
         Answer::Left(Some(zxid)) if copied.last >= Some(zxid) => {
             check_end(copied).map(|()| Current::AsStopped)
         }
-        Answer::Left(served) => doubt(
+        Answer::Left(served) => Err(Doubt {
             served,
-            format!(
-                "The member is stopped, and its ensemble {}. Start it, or back up a member that serves",
+            needs_answer: served.is_none(),
+            why: format!(
+                "The member is stopped or out of reach, and its ensemble {}. Start it, or back up a member \
+                 that serves. If it runs in another network or container, name its address with --server",
                 served
                     .map_or("runs without it".to_owned(), |zxid| format!("has gone on to {zxid}"))
             ),
-        ),
+        }),
         Answer::KeepsNoLog => doubt(None, hint.to_owned()),
         Answer::Silent { is_member } => {
             // An observer without a log leaves the same mark, however much it has served since.
@@ -101,6 +111,9 @@ pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Curr
             check_files(copied, needs_log, hint)?;
             match &copied.doubt {
                 Some(earlier) if earlier.served > copied.last => Err(earlier.clone()),
+                Some(earlier) if earlier.needs_answer && is_member != Some(false) => {
+                    Err(earlier.clone())
+                }
                 _ if is_member.unwrap_or(copied.is_of_member) => Ok(Current::AsStopped),
                 _ => Ok(Current::AsAsked),
             }
@@ -112,7 +125,7 @@ pub(super) fn judge(answer: &Answer, copied: &Copied, hint: &str) -> Result<Curr
 pub(super) fn judge_snapshots(copied: &Copied) -> Result<(), Doubt> {
     check_end(copied)?;
     let Some(unread) = &copied.unread else { return Ok(()) };
-    Err(Doubt { served: None, why: format!("{unread}. {REPAIR}") })
+    Err(Doubt::of_files(format!("{unread}. {REPAIR}")))
 }
 
 const REPAIR: &str = "Let the server write a snapshot, or back up another member. `zabkeeper doctor` examines the files";
@@ -127,7 +140,7 @@ fn check_end(copied: &Copied) -> Result<(), Doubt> {
         }
         Some(_) => return Ok(()),
     };
-    Err(Doubt { served: None, why })
+    Err(Doubt::of_files(why))
 }
 
 fn check_files(copied: &Copied, needs_log: bool, hint: &str) -> Result<(), Doubt> {
@@ -137,7 +150,7 @@ fn check_files(copied: &Copied, needs_log: bool, hint: &str) -> Result<(), Doubt
         LogAfterSnapshot::Awaited if !needs_log => Ok(()),
         LogAfterSnapshot::Awaited | LogAfterSnapshot::Missing => {
             let why = format!("No transaction log reaches the newest snapshot. {hint}");
-            Err(Doubt { served: None, why })
+            Err(Doubt::of_files(why))
         }
     }
 }
@@ -178,11 +191,31 @@ mod tests {
     fn a_stop_does_not_undo_what_is_known_to_be_missing() {
         let stopped = Answer::Silent { is_member: Some(false) };
         let doubted = |served: Option<i64>| Copied {
-            doubt: Some(Doubt { served: served.map(Zxid), why: String::new() }),
+            doubt: Some(Doubt { served: served.map(Zxid), ..Doubt::of_files(String::new()) }),
             ..whole(5)
         };
         assert_eq!(verdict(&stopped, &doubted(Some(6))), Err(Some(6)));
         assert_eq!(verdict(&stopped, &doubted(Some(5))), Ok(Current::AsAsked));
         assert_eq!(verdict(&stopped, &doubted(None)), Ok(Current::AsAsked));
+    }
+
+    #[test]
+    fn only_an_answer_shows_that_an_ensemble_has_not_gone_on() {
+        let member = Copied { is_of_member: true, ..whole(5) };
+        let no_cause = String::new;
+        for answer in
+            [Answer::Left(None), Answer::Unconfirmed(no_cause()), Answer::Unanswered(no_cause())]
+        {
+            let first = judge(&answer, &member, "").unwrap_err();
+            let doubt = Some(Doubt::of_files(no_cause()).after(Some(&first)));
+            let doubted = Copied { doubt, ..member.clone() };
+            for is_member in [Some(true), None] {
+                assert_eq!(verdict(&Answer::Silent { is_member }, &doubted), Err(None));
+            }
+            let serves = Answer::Serves { zxid: Zxid(5), is_member: true };
+            assert_eq!(verdict(&serves, &doubted), Ok(Current::AsAsked));
+            assert_eq!(verdict(&Answer::Left(Some(Zxid(5))), &doubted), Ok(Current::AsStopped));
+        }
+        assert!(judge(&Answer::Left(None), &member, "").unwrap_err().why.contains("--server"));
     }
 }

@@ -10,6 +10,7 @@
 //! seen 1797844960000                                       when the server had no more than this
 //! lacks 0x300000040 TEXT                                   why the server has had more, and up to which
 //!                                                          transaction; - if that is unknown
+//! unconfirmed                                              the member's files cannot dispel that doubt
 //! source log.300000001 4711 0x300000029 1f2e3d4c           the last record in the server's log: file,
 //!                                                          offset, zxid, checksum
 //! snapshot snapshot.300000001 1234 SHA256 0x300000005 1797844800000
@@ -67,7 +68,7 @@ pub(super) struct Snapshot {
     /// `None` until the log after it was read.
     pub(super) until: Option<Zxid>,
     /// The time of `until`, in milliseconds since 1970. Set once the backup's log covers the
-    /// snapshot: only then can it be used.
+    /// snapshot, or it was taken without a log on purpose: only then can it be used.
     pub(super) usable_ms: Option<i64>,
 }
 
@@ -95,8 +96,26 @@ impl Segment {
 pub(super) struct Doubt {
     /// A transaction that was served, and that the history lacks.
     pub(super) served: Option<Zxid>,
+    /// Whether the member's ensemble may have gone on without it. Its files cannot show that it has not.
+    pub(super) needs_answer: bool,
     /// The cause and its fix.
     pub(super) why: String,
+}
+
+impl Doubt {
+    /// One that whole files dispel.
+    pub(super) fn of_files(why: String) -> Doubt {
+        Doubt { served: None, needs_answer: false, why }
+    }
+
+    /// This doubt, with what an earlier one knew.
+    pub(super) fn after(&self, earlier: Option<&Doubt>) -> Doubt {
+        Doubt {
+            served: self.served.max(earlier.and_then(|it| it.served)),
+            needs_answer: self.needs_answer || earlier.is_some_and(|it| it.needs_answer),
+            why: self.why.clone(),
+        }
+    }
 }
 
 /// A manifest as its file has it.
@@ -166,9 +185,13 @@ impl Manifest {
             || self.segments.iter().any(|part| part.first <= zxid && zxid <= part.last)
     }
 
-    /// The snapshots from which a restore can begin, oldest first: snapshot and `until`.
+    /// The snapshots from which a restore can begin, oldest first: snapshot and `until`. One that was
+    /// taken without its log stands for the state of its name, as long as there is no log.
     pub(super) fn usable(&self) -> impl DoubleEndedIterator<Item = (&Snapshot, Zxid)> {
-        let until = |snapshot: &Snapshot| snapshot.usable_ms.and(snapshot.until);
+        let until = |snapshot: &Snapshot| match snapshot.usable_ms.and(snapshot.until)? {
+            until if until <= self.last() => Some(until),
+            _ => self.segments.is_empty().then_some(snapshot.zxid),
+        };
         self.snapshots.iter().filter_map(move |snapshot| Some((snapshot, until(snapshot)?)))
     }
 
@@ -214,9 +237,10 @@ impl Manifest {
         if let Some(seen_ms) = self.seen_ms {
             let _ = writeln!(text, "seen {seen_ms}");
         }
-        if let Some(Doubt { served, why }) = &self.doubt {
+        if let Some(Doubt { served, needs_answer, why }) = &self.doubt {
             let why = why.replace(char::is_control, " ");
             let _ = writeln!(text, "lacks {} {why}", or_dash(*served));
+            text.push_str(if *needs_answer { "unconfirmed\n" } else { "" });
         }
         if let Some(SourceLogPosition { file, offset, zxid, checksum }) = &self.mark {
             let _ = writeln!(text, "source {file} {offset} {zxid} {checksum:08x}");
@@ -272,8 +296,9 @@ impl Manifest {
             }
             ["lacks", served, why @ ..] => {
                 let served = unless_dash(served, parse_zxid)?;
-                self.doubt = Some(Doubt { served, why: why.join(" ") });
+                self.doubt = Some(Doubt { served, needs_answer: false, why: why.join(" ") });
             }
+            ["unconfirmed"] => self.doubt.as_mut()?.needs_answer = true,
             ["seen", seen_ms] => self.seen_ms = Some(seen_ms.parse().ok()?),
             ["source", file, offset, zxid, checksum] => {
                 self.mark = Some(SourceLogPosition {
@@ -394,7 +419,11 @@ pub(super) mod tests {
         let manifest = Manifest {
             epoch: Epoch(3),
             seen_ms: Some(10),
-            doubt: Some(Doubt { served: Some(Zxid(12)), why: "a b  c d e f g sha256 h".into() }),
+            doubt: Some(Doubt {
+                served: Some(Zxid(12)),
+                needs_answer: true,
+                why: "a b  c d e f g sha256 h".into(),
+            }),
             mark: Some(mark),
             snapshots: vec![snapshot(0, 2), fresh],
             segments: vec![segment(1, 9)],
@@ -414,7 +443,7 @@ pub(super) mod tests {
     fn a_block_counts_only_as_a_whole() {
         let waiting = Snapshot { usable_ms: None, ..snapshot(8, 10) };
         let before = Manifest {
-            doubt: Some(Doubt { served: None, why: "cut off".into() }),
+            doubt: Some(Doubt::of_files("cut off".into())),
             snapshots: vec![snapshot(0, 2), waiting],
             segments: vec![segment(1, 4), segment(5, 9)],
             ..Manifest::default()

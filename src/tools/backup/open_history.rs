@@ -199,6 +199,13 @@ impl OpenHistory {
         Ok(has_changed)
     }
 
+    /// Marks the snapshot of a history without a log as usable. Returns whether that is a change.
+    pub(super) fn accept_bare_snapshot(&mut self, now_ms: i64) -> bool {
+        let Manifest { snapshots, segments, .. } = &mut self.manifest;
+        let base = snapshots.first_mut().filter(|it| it.usable_ms.is_none() && segments.is_empty());
+        base.map(|base| base.usable_ms = Some(now_ms)).is_some()
+    }
+
     /// The latest time of a transaction up to this one, or the time of the next one if the log begins
     /// after it. `None` without a log.
     fn time_of(&self, store: &Store, zxid: Zxid) -> Result<Option<i64>, BackupError> {

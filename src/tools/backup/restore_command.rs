@@ -129,6 +129,12 @@ impl<'a> Restore<'a> {
         if is_newest || matches!(wanted, RestoreSelector::Time(_)) && args.history.is_none() {
             point.check_has_earlier_ends(&store)?.iter().for_each(|warning| out.note(warning));
         }
+        if let Some(until) = point.fuzzy_until() {
+            out.note(&format!(
+                "History {number} is a snapshot without its log. It also has some of the writes up to \
+                 {until}, and its sessions and ephemeral znodes are left out"
+            ));
+        }
         let detail = match (args.before_zxid, point.time_ms) {
             (Some(zxid), _) => format!(", right before {zxid}"),
             (None, Some(time_ms)) => {
@@ -222,7 +228,9 @@ impl<'a> Restore<'a> {
 
     /// What the directories get.
     fn content(&self, out: &mut Output) -> Result<Content<'_>, BackupError> {
-        if let (Origin::Folder(store, point), None) = (&self.origin, &self.args.subtree) {
+        if let (Origin::Folder(store, point), None) = (&self.origin, &self.args.subtree)
+            && point.fuzzy_until().is_none()
+        {
             return Ok(Content::Files(store, point));
         }
         let mut tree = self.load_tree(out)?;

@@ -131,6 +131,11 @@ impl RestorePoint {
         Ok(warnings)
     }
 
+    /// The last transaction of which the snapshot may hold a part, if it was taken without its log.
+    pub(super) fn fuzzy_until(&self) -> Option<Zxid> {
+        self.snapshot.until.filter(|until| *until > self.last)
+    }
+
     /// The length of its files.
     pub(super) fn bytes(&self) -> u64 {
         self.snapshot.bytes + self.segments.iter().map(|part| part.bytes).sum::<u64>()
@@ -385,6 +390,19 @@ mod tests {
         let fuzzy = Manifest { snapshots: vec![snapshot(4, 7)], ..manifest.clone() };
         let found = [7, 8].map(|zxid| RestorePoint::before((1, &fuzzy), Zxid(zxid)).is_some());
         assert_eq!(found, [false, true]);
+    }
+
+    #[test]
+    fn a_snapshot_without_its_log_counts_only_until_there_is_a_log() {
+        let fuzzy_until = |segments, last| {
+            let manifest =
+                Manifest { snapshots: vec![snapshot(4, 7)], segments, ..Manifest::default() };
+            RestorePoint::of((1, &manifest), Zxid(last)).map(|point| point.fuzzy_until())
+        };
+        assert_eq!(fuzzy_until(vec![], 4), Some(Some(Zxid(7))));
+        assert_eq!(fuzzy_until(vec![segment(5, 6)], 6), None);
+        assert_eq!(fuzzy_until(vec![segment(5, 9)], 4), None);
+        assert_eq!(fuzzy_until(vec![segment(5, 9)], 7), Some(None));
     }
 
     #[test]

@@ -32,7 +32,11 @@ pub(super) fn load(
     let path = store.check_snapshot(point.history, snapshot, &mut progress)?;
     let open = || Ok(SnapReader::open(store.disk.as_ref(), &path)?);
     let (mut tree, mut sessions, trailer) = load_snapshot(&path, open)?;
-    tree.snapshot_loaded(snapshot.zxid, trailer.digest);
+    match point.fuzzy_until() {
+        // Only the log could bring about the tree of the digest.
+        Some(until) => tree.snapshot_loaded(until, None),
+        None => tree.snapshot_loaded(snapshot.zxid, trailer.digest),
+    };
 
     let mut unchecked_bytes = 0;
     for segment in &point.segments {

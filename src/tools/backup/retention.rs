@@ -74,7 +74,11 @@ mod tests {
 
     #[test]
     fn an_old_history_goes_when_a_later_one_has_the_state_at_the_limit() {
-        let later = |usable| Manifest { snapshots: vec![snapshot(50, usable)], ..manifest() };
+        let later = |usable| Manifest {
+            snapshots: vec![snapshot(50, usable)],
+            segments: vec![segment(51, 60)],
+            ..manifest()
+        };
         assert!(is_expired(&manifest(), &later(60), 70));
         assert!(!is_expired(&manifest(), &later(60), 40), "its end is the state at 40");
         assert!(!is_expired(&manifest(), &later(5), 25), "it has newer restore points");

@@ -64,6 +64,8 @@ pub(super) struct Shipper {
     unread: Option<String>,
     /// Whether a snapshot that no log follows becomes a history, although a start would not load it.
     takes_all: bool,
+    /// Whether a snapshot counts without the log that covers it, if the server's files have none.
+    allows_missing_log: bool,
     /// What the last poll has found.
     log_after_snapshot: LogAfterSnapshot,
 }
@@ -113,8 +115,13 @@ impl Shipper {
             noted_ms: None,
             unread: None,
             takes_all: false,
+            allows_missing_log: false,
             log_after_snapshot: LogAfterSnapshot::Present,
         }
+    }
+
+    pub(super) fn allowing_missing_log(self, allows_missing_log: bool) -> Shipper {
+        Shipper { allows_missing_log, ..self }
     }
 
     /// Copies all states of the source into new histories, from its oldest snapshot on.
@@ -171,9 +178,7 @@ impl Shipper {
         let manifest = &mut history.manifest;
         let before = (manifest.seen_ms, manifest.doubt.take());
         manifest.seen_ms = manifest.seen_ms.max(verdict.ok());
-        let served = before.1.as_ref().and_then(|earlier| earlier.served);
-        manifest.doubt =
-            verdict.err().map(|it| Doubt { served: it.served.max(served), ..it.clone() });
+        manifest.doubt = verdict.err().map(|doubt| doubt.after(before.1.as_ref()));
         let step_ms = if is_last { 1 } else { SEEN_STEP_MS };
         let due_ms = self.noted_ms.map_or(i64::MIN, |noted_ms| noted_ms.saturating_add(step_ms));
         let is_first = before.0.is_none() && manifest.seen_ms.is_some();
@@ -259,6 +264,9 @@ impl Shipper {
             }
             other => other?,
         };
+        if self.allows_missing_log && self.log_after_snapshot != LogAfterSnapshot::Present {
+            has_changed |= history.accept_bare_snapshot(now_ms);
+        }
         let epoch = self.source.epoch().max(history.manifest.epoch);
         has_changed |= std::mem::replace(&mut history.manifest.epoch, epoch) != epoch;
         self.is_at_end = is_at_end;
@@ -377,8 +385,7 @@ impl Shipper {
                      with the new ones, history {} keeps the old ones",
                     history.number
                 ));
-                self.history = Some(forked);
-                self.log_state = SourceLogState::Continues;
+                self.go_on_with(forked)?;
                 Ok(true)
             }
             LogRelation::Unrelated => {
@@ -413,8 +420,7 @@ impl Shipper {
             let Some(mark) = place else { continue };
             let Some(base) = self.copy_snapshot(file, number, poll)? else { continue };
             poll.notes.push(format!("History {number} begins with {}", base.name));
-            self.history = Some(OpenHistory::begin(&self.store, number, (base, mark))?);
-            self.log_state = SourceLogState::Continues;
+            self.go_on_with(OpenHistory::begin(&self.store, number, (base, mark))?)?;
             self.next_pause = 1;
             return Ok(true);
         }
@@ -426,6 +432,17 @@ impl Shipper {
         self.pause = self.next_pause;
         self.next_pause = (2 * self.next_pause).min(POLLS_SKIPPED_MAX);
         Ok(false)
+    }
+
+    /// Changes to a new history. That is no evidence, so it inherits the doubt of the last one.
+    fn go_on_with(&mut self, mut new: OpenHistory) -> Result<(), BackupError> {
+        new.manifest.doubt = self.history.take().and_then(|old| old.manifest.doubt);
+        if new.manifest.doubt.is_some() {
+            new.save(&self.store)?;
+        }
+        self.history = Some(new);
+        self.log_state = SourceLogState::Continues;
+        Ok(())
     }
 
     /// The place in the server's log after a snapshot; `None` if the log does not lead on from
@@ -526,7 +543,10 @@ impl Shipper {
         let later =
             later.map(|file| format!("it ends with {last}, before {}", file.path.display()));
         // Without the mark, a running server gets one poll to log the rest.
-        let is_final = self.takes_all || held.base().counter() == 0 || held.gap_end() > Some(last);
+        let is_final = self.takes_all
+            || (self.allows_missing_log && held.logs.is_empty())
+            || held.base().counter() == 0
+            || held.gap_end() > Some(last);
         if later.is_some() && (is_final || self.unread == later) {
             return Ok(ShipOutcome::Gap(format!("The server's log may have a gap after {last}")));
         }

@@ -5,7 +5,7 @@
 //! demands a login refuses that, and then the new session is the proof: it is a transaction.
 
 use std::io::ErrorKind;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use zabkeeper_net::status::survey::client_address;
 use zabkeeper_net::status::verdict::{Role, Server};
 
 use super::evidence::Answer;
-use super::server_config;
+use super::server_config::RunningServer;
 use crate::client::{ClientError, Endpoint, RawConnection, Security, ZooKeeper};
 use crate::common::config::{Configuration, LearnerType, QuorumServer};
 use crate::common::net::inet_address::InetAddress;
@@ -22,7 +22,7 @@ use crate::common::net::net_utils::HostPort;
 use crate::common::net::wire::Wire;
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
 use crate::connect_failure;
-use crate::proto::{Code, Zxid};
+use crate::proto::{Code, ServerId, Zxid};
 
 const SESSION_TIMEOUT_MS: i32 = 30_000;
 /// The pause between questions that cost a transaction, or a warning in the logs of other members.
@@ -34,12 +34,12 @@ pub(super) struct SourceServer {
     log_dir: PathBuf,
     /// That of `--conf`, or the last one that a process was seen with.
     config: Option<Configuration>,
-    is_config_named: bool,
     /// The options that replace the address and the TLS of the configuration.
     address: Option<HostPort>,
     security: Option<Security>,
     /// For each answer.
     timeout: Duration,
+    has_answered: bool,
     session: Option<ZooKeeper>,
     /// When the server has last closed a session because it has no login.
     refused_at: Option<Instant>,
@@ -57,11 +57,11 @@ impl SourceServer {
         SourceServer {
             data_dir,
             log_dir,
-            is_config_named: config.is_some(),
             config,
             address,
             security,
             timeout,
+            has_answered: false,
             session: None,
             refused_at: None,
             others: None,
@@ -79,44 +79,91 @@ impl SourceServer {
     }
 
     pub(super) fn ask(&mut self) -> Answer {
-        let mut state = self.state();
-        if !self.is_config_named
-            && !state.as_ref().is_some_and(Result::is_ok)
-            && let Some(found) = server_config::of_running_server(&self.data_dir, &self.log_dir)
-        {
-            self.config = Some(found);
-            state = self.state();
+        let (mut state, mut running) = (self.state(), None);
+        if !matches!(&state, Some(Ok((_, server))) if server.role.serves()) {
+            running = RunningServer::find(&self.data_dir, &self.log_dir);
+            // The process may have keys or other settings in flags, which `--conf` does not show.
+            let near = running.as_ref().filter(|it| it.is_in_our_network());
+            if let Some(found) = near.and_then(|it| it.config.clone()) {
+                self.config = Some(found);
+                state = self.state();
+            }
         }
-        let is_member = self.config.as_ref().map(|config| config.quorum.is_some());
-        let cause = match state {
-            Some(Ok((endpoint, server))) => match (server.role, server.zxid) {
-                (Role::Standalone, Some(zxid)) => return Answer::Serves { zxid, is_member: false },
-                (Role::Leader | Role::Follower | Role::Observer, Some(zxid)) => {
-                    self.others = None;
-                    match self.confirm(&endpoint) {
-                        Ok(synced) => {
-                            return Answer::Serves { zxid: zxid.max(synced), is_member: true };
-                        }
-                        Err(error) => {
-                            let cause = connect_failure::cause(&error, false);
-                            return Answer::Unconfirmed(format!("it answers no sync ({cause})"));
-                        }
+        match state {
+            Some(Ok((endpoint, server))) => {
+                self.has_answered = true;
+                self.ask_further(&endpoint, &server)
+            }
+            Some(Err(failure)) => self.without_answer(Some(failure), running.as_ref()),
+            None => self.without_answer(None, running.as_ref()),
+        }
+    }
+
+    /// For a server that has answered `srvr`.
+    fn ask_further(&mut self, endpoint: &Endpoint, server: &Server) -> Answer {
+        let quorum = self.config.as_ref().map(|config| config.quorum.as_ref());
+        let is_standalone = quorum.is_some_and(|quorum| quorum.is_none());
+        let leader_serves = quorum.flatten().is_none_or(|quorum| quorum.leader.serves);
+        let cause = match (server.role, server.zxid) {
+            (Role::Standalone, Some(zxid)) => return Answer::Serves { zxid, is_member: false },
+            (Role::Leader | Role::Follower | Role::Observer, Some(zxid)) => {
+                self.others = None;
+                match self.confirm(endpoint, None) {
+                    Ok(synced) => {
+                        return Answer::Serves { zxid: zxid.max(synced), is_member: true };
+                    }
+                    Err(error) => {
+                        format!("it answers no sync ({})", connect_failure::cause(&error, false))
                     }
                 }
-                (Role::Looking | Role::ReadOnly, _) => "it has no leader".to_owned(),
-                _ => "its answer to srvr names no known mode".to_owned(),
+            }
+            (Role::Looking | Role::ReadOnly, _) if is_standalone => "it does not serve".to_owned(),
+            (Role::Looking, _) if !leader_serves => match self.ask_followers() {
+                Some(zxid) => return Answer::Serves { zxid, is_member: true },
+                None => "it has no leader, or leads with leaderServes=no. In that case, name a \
+                         follower with --server"
+                    .to_owned(),
             },
-            Some(Err(Failure::Other(cause))) => cause,
-            Some(Err(Failure::Refused)) | None if self.keeps_no_log() => return Answer::KeepsNoLog,
-            Some(Err(Failure::Refused)) if is_member == Some(true) => return self.ask_others(),
-            Some(Err(Failure::Refused)) | None => return Answer::Silent { is_member },
+            (Role::Looking | Role::ReadOnly, _) => "it has no leader".to_owned(),
+            _ => "its answer to srvr names no known mode".to_owned(),
         };
+        if is_standalone { Answer::Unanswered(cause) } else { Answer::Unconfirmed(cause) }
+    }
+
+    /// `failure` is `None` if no address is known.
+    fn without_answer(
+        &mut self,
+        failure: Option<Failure>,
+        running: Option<&RunningServer>,
+    ) -> Answer {
+        let config = self.config.as_ref().or(running.and_then(|it| it.config.as_ref()));
+        let is_member = config.map(|config| config.quorum.is_some());
+        let is_named = self.address.is_some();
         // A standalone server logs each write before it answers, so its files can speak for it.
-        if is_member == Some(false) {
-            Answer::Silent { is_member }
-        } else {
-            Answer::Unconfirmed(cause)
-        }
+        let has_true_files =
+            is_member != Some(true) && running.is_some_and(|it| it.logs_to(&self.log_dir));
+        let cause = match failure {
+            Some(Failure::Other(_)) if has_true_files && is_member.is_some() => {
+                return Answer::Silent { is_member };
+            }
+            Some(Failure::Other(cause)) => cause,
+            _ if self.keeps_no_log() => return Answer::KeepsNoLog,
+            _ if has_true_files && !is_named => return Answer::Silent { is_member },
+            _ if running.is_some() => {
+                "its process runs, but takes no connection from here. Name its address with --server"
+                    .to_owned()
+            }
+            _ => {
+                let asks_others = is_member == Some(true) && failure.is_some();
+                let answer = if asks_others { self.ask_others() } else { Answer::Silent { is_member } };
+                // Only an address that has answered before is known to be the server's.
+                if !is_named || self.has_answered || matches!(answer, Answer::Left(_)) {
+                    return answer;
+                }
+                "nothing listens at --server. Correct it, or leave it out if the server is stopped".to_owned()
+            }
+        };
+        if is_member == Some(true) { Answer::Unconfirmed(cause) } else { Answer::Unanswered(cause) }
     }
 
     /// The likeliest reason why the log lacks transactions, with its fix.
@@ -163,36 +210,46 @@ impl SourceServer {
 
     /// Also returns whether it has TLS.
     fn endpoint(&self) -> Option<Result<(Endpoint, bool), Failure>> {
-        let with = |endpoint: Endpoint, security: Option<&Security>| match security {
-            Some(security) => (endpoint.with(security), true),
-            None => (endpoint, false),
-        };
         if let Some(HostPort { host, port, .. }) = &self.address {
             let endpoint = connect_failure::resolve(host, *port);
             let endpoint = endpoint.map_err(|error| Failure::of(&error.to_string(), false));
             return Some(endpoint.map(|it| with(it, self.security.as_ref())));
         }
+        self.configured_endpoint(None)
+    }
+
+    /// The port of the configuration, on this machine unless another `host` is given.
+    fn configured_endpoint(
+        &self,
+        host: Option<IpAddr>,
+    ) -> Option<Result<(Endpoint, bool), Failure>> {
         let config = &self.config.as_ref()?.server;
         let local = |port: Option<u16>, address: Option<InetAddress>| {
             let port = port.filter(|port| *port != 0)?;
             let named = address.map(|it| it.with_port(port));
             let named = named.filter(|it| !it.ip().is_unspecified());
-            Some(Endpoint::new("localhost", named.unwrap_or((Ipv4Addr::LOCALHOST, port).into())))
+            let other = host.map(|host| SocketAddr::new(host, port));
+            Some(other.or(named).unwrap_or((Ipv4Addr::LOCALHOST, port).into()))
         };
+        let at = |address: SocketAddr| Endpoint::new("localhost", address);
         let ports = &config.listeners;
         let plain = local(ports.client_port, ports.client_port_address);
         let secure = local(ports.secure_client_port, ports.secure_client_port_address);
         Some(match (plain, secure, &self.security) {
-            (_, Some(secure), Some(security)) => Ok(with(secure, Some(security))),
-            (Some(plain), _, security) => Ok(with(plain, security.as_ref())),
+            (_, Some(secure), Some(security)) => Ok(with(at(secure), Some(security))),
+            (Some(plain), _, security) => Ok(with(at(plain), security.as_ref())),
             (None, secure, _) => {
                 let secure = secure?;
                 // The server's own keys. No certificate has to name the address of its own machine.
                 let mut settings = config.tls.clone();
                 settings.hostname_verification = false;
-                let security = Security::tls(&settings);
-                let security = security.map_err(|error| Failure::of(&error.to_string(), true));
-                security.map(|it| with(secure, Some(&it)))
+                // It takes no keys to see that a server is stopped.
+                let failure = |cause: String| match Wire::connect(&secure, self.timeout) {
+                    Err(error) if error.kind() == ErrorKind::ConnectionRefused => Failure::Refused,
+                    _ => Failure::of(&cause, true),
+                };
+                let security = Security::tls(&settings).map_err(|error| failure(error.to_string()));
+                security.map(|it| with(at(secure), Some(&it)))
             }
         })
     }
@@ -202,8 +259,9 @@ impl SourceServer {
         Ok(srvr::ask(connection.wire(), "", self.timeout)?)
     }
 
-    /// Returns a transaction that is at least as new as all that the leader has committed.
-    fn confirm(&mut self, endpoint: &Endpoint) -> Result<Zxid, ClientError> {
+    /// Returns a transaction that is at least as new as all that the leader has committed. `id` is that of
+    /// the member that must answer.
+    fn confirm(&mut self, endpoint: &Endpoint, id: Option<ServerId>) -> Result<Zxid, ClientError> {
         if let Some(mut session) = self.session.take()
             && session.sync("/").is_ok()
         {
@@ -211,6 +269,11 @@ impl SourceServer {
         }
         self.refused_at = None;
         let mut session = ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, self.timeout)?;
+        // The id of a session begins with that of its server.
+        if id.is_some_and(|id| ((session.session_id().0 >> 56) ^ id.0) & 0xff != 0) {
+            let _ = session.close(); // Otherwise it expires.
+            return Err(connect_failure::explained("another server has this address"));
+        }
         match session.sync("/") {
             Ok(_) => Ok(self.session.insert(session).last_zxid()),
             Err(ClientError::Code(Code::SessionClosedRequireSaslAuth)) => {
@@ -219,6 +282,31 @@ impl SourceServer {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// For a member that may lead without serving. Returns what [`confirm`](Self::confirm) does.
+    fn ask_followers(&mut self) -> Option<Zxid> {
+        let (members, own_id) = self.members()?;
+        members.voting_members().values().filter(|it| it.id != own_id).find_map(|member| {
+            let endpoint = match client_address(member, false) {
+                Some(address) => connect_failure::resolve(&address.host, address.port).ok()?,
+                // Members on machines of their own mostly have the same port.
+                None => {
+                    let mut addresses = member.election_addr.all_addresses().iter();
+                    let host = addresses.find_map(|address| address.resolve().ok())?.ip();
+                    self.configured_endpoint(Some(host))?.ok()?.0
+                }
+            };
+            let server = self.srvr(&endpoint).ok().filter(|it| it.role == Role::Follower)?;
+            server.zxid.max(Some(self.confirm(&endpoint, Some(member.id)).ok()?))
+        })
+    }
+
+    /// The ensemble of the configuration, and the id of this member.
+    fn members(&self) -> Option<(QuorumVerifier, ServerId)> {
+        let quorum = self.config.as_ref()?.quorum.as_ref()?;
+        let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
+        Some((QuorumVerifier::parse(&quorum.members, &options).ok()?, quorum.server_id))
     }
 
     /// For a stopped member.
@@ -233,11 +321,9 @@ impl SourceServer {
 
     /// `None` if no quorum of them seems to run.
     fn find_others(&self) -> Option<Answer> {
-        let quorum = self.config.as_ref()?.quorum.as_ref()?;
-        let options = VerifierOptions { multi_address_enabled: true, ..VerifierOptions::default() };
-        let members = QuorumVerifier::parse(&quorum.members, &options).ok()?;
+        let (members, own_id) = self.members()?;
         let mut running = Vec::new();
-        for member in members.voting_members().values().filter(|it| it.id != quorum.server_id) {
+        for member in members.voting_members().values().filter(|it| it.id != own_id) {
             let Some(address) = client_address(member, false) else {
                 running.extend(self.has_election_port(member).then_some(member.id));
                 continue;
@@ -269,6 +355,14 @@ impl Drop for SourceServer {
         if let Some(session) = self.session.take() {
             let _ = session.close(); // Otherwise it expires.
         }
+    }
+}
+
+/// Also returns whether the endpoint has TLS.
+fn with(endpoint: Endpoint, security: Option<&Security>) -> (Endpoint, bool) {
+    match security {
+        Some(security) => (endpoint.with(security), true),
+        None => (endpoint, false),
     }
 }
 

@@ -430,7 +430,11 @@ impl Trial {
         if is_success {
             return self.check_restore("the exit code is 0", count);
         }
-        if case.is_healthy() {
+        // A backup that has seen the member without a leader cannot know that the others have stopped.
+        let has_seen_no_leader = case.follows
+            && case.state == State::AllStopped
+            && notes.contains("may lack later writes");
+        if case.is_healthy() && !has_seen_no_leader {
             return Err(format!("a healthy source fails: {notes}"));
         }
         let is_sound =
@@ -518,6 +522,55 @@ fn no_time_after_a_member_has_left_is_restored() {
     restore.args(["--to-time", &time::rfc3339(time::wall_ms())]);
     Outcome::of(&mut restore).assert_refused("does not know the state at");
     Outcome::of(restore.args(["--history", "1"])).done();
+}
+
+#[test]
+fn a_doubt_outlasts_the_ensemble_until_the_member_has_caught_up() {
+    let mut trial = Trial::start(Case { dirs: Dirs::TwoByConf, ..follower() }).unwrap();
+    trial.write(5);
+    Outcome::of(&mut trial.backup()).done();
+    trial.cluster.node_mut(1).kill();
+    trial.write(5);
+    let assert_doubted = |trial: &Trial| {
+        let failed = Outcome::of(&mut trial.backup());
+        assert!(failed.code == Some(1), "{failed:?}");
+        assert!(trial.restore(10).unwrap_err().contains("--history"));
+    };
+    // Without its log, the member's files begin another history.
+    for dirs in [Dirs::TwoByConf, Dirs::Two, Dirs::DataDirAlone, Dirs::Two] {
+        trial.case.dirs = dirs;
+        assert_doubted(&trial);
+    }
+    trial.case.dirs = Dirs::TwoByConf;
+    [2, 3].into_iter().for_each(|id| trial.cluster.node_mut(id).kill());
+    assert_doubted(&trial);
+    trial.cluster.start_all();
+    Outcome::of(&mut trial.backup()).done();
+    assert_eq!(trial.restore(10), Ok(10));
+}
+
+#[test]
+fn a_leader_that_serves_nobody_is_confirmed_by_a_follower() {
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]).conf("leaderServes=no"));
+    for (id, other) in cluster.ids().flat_map(|id| (1..=3).map(move |other| (id, other))) {
+        let other = cluster.node(other);
+        let line =
+            format!("127.0.0.1:{}:{};{}", other.quorum_port(), other.election_port(), other.addr());
+        cluster.node(id).set_conf(&format!("server.{}", other.id()), &line);
+    }
+    cluster.ids().for_each(|id| cluster.spawn(id));
+    let is_follower = |id: &usize| cluster.node(*id).mode().as_deref() == Some("follower");
+    let (writers, source) = cluster.await_that("two follow", || {
+        let (followers, others): (Vec<usize>, _) = cluster.ids().partition(is_follower);
+        (followers.len() == 2).then(|| (followers, others[0]))
+    });
+    let (acknowledged, dir) = (AtomicUsize::new(0), TempDir::new().unwrap());
+    let trial = Trial { case: follower(), cluster, source, writers, acknowledged, dir };
+    trial.write(5);
+    Outcome::of(&mut trial.backup()).done();
+    assert_eq!(trial.restore(5), Ok(5));
+    trial.writers.iter().for_each(|id| trial.cluster.node(*id).pause());
+    assert_eq!(Outcome::of(trial.backup().args(["--timeout", "1s"])).code, Some(1));
 }
 
 #[test]

@@ -136,6 +136,48 @@ fn a_missing_log_is_noticed_if_it_was_written_during_the_snapshot() {
 }
 
 #[test]
+fn a_snapshot_that_was_taken_during_writes_is_restored_without_its_log_on_purpose() {
+    let (dir, logs) = (directory(&[]), directory(&Vec::from_iter(1..=0x13)));
+    let data = dir.path().to_str().unwrap();
+    let backup = format!("{data}/backup");
+    let copy = ["backup", "--data-dir", data, "--to", &backup];
+    let on_purpose = [&copy[..], &["--allow-missing-log"]].concat();
+    // Each has transactions after that of its name. The second one begins another history.
+    for name in ["snapshot.2", "snapshot.5"] {
+        fs::copy(golden().join("snapshot.f"), format!("{data}/version-2/{name}")).unwrap();
+        assert!(!attempt(&copy).status.success());
+        notes(&on_purpose);
+        notes(&["backup", "verify", "--tree", &backup]);
+        let new = format!("{data}/from-{name}");
+        let said = notes(&["restore", "--from", &backup, "--to-data-dir", &new]);
+        assert!(said.contains("is a snapshot without its log"), "{said}");
+        // It has the tree that the file itself gives.
+        let (file, other) = (format!("{data}/version-2/{name}"), format!("{new}/other"));
+        notes(&["restore", "--from", &file, "--to-data-dir", &other]);
+        let tree = |dir: &str| {
+            let again = format!("{dir}/again");
+            notes(&["backup", "--data-dir", dir, "--to", &again]);
+            let verified = super::zabkeeper(&["backup", "verify", "--tree", &again]);
+            verified.rsplit_once(" has ").unwrap().1.to_owned()
+        };
+        assert_eq!(tree(&new), tree(&other));
+        notes(&[
+            "restore",
+            "--from",
+            &backup,
+            "--subtree",
+            "/a",
+            "--to-data-dir",
+            &format!("{new}/part"),
+        ]);
+    }
+    notes(&[&copy[..], &["--log-dir", logs.path().to_str().unwrap()]].concat());
+    let restored = attempt(&["restore", "--dry-run", "--from", &backup, "--to-data-dir", "new"]);
+    let said = format!("{restored:?}");
+    assert!(said.contains("the state after 0x13") && !said.contains("without its log"), "{said}");
+}
+
+#[test]
 fn a_loss_of_logs_gives_no_older_state_in_silence() {
     let dir = directory(&[1, 2, 3]);
     let data = dir.path().to_str().unwrap();
