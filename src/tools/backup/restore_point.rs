@@ -79,7 +79,9 @@ impl RestorePoint {
     /// Fails if another history ends later. The server has then lost data, or was set back on purpose.
     pub(super) fn check_is_latest(&self, store: &Store) -> Result<(), BackupError> {
         let survey = store.survey()?;
-        let ends = survey.sound.iter().filter_map(|(number, it)| Some((restorable(it)?.1, number)));
+        // A running backup may have extended this history since the state was found.
+        let others = survey.sound.iter().filter(|(number, _)| *number != self.history);
+        let ends = others.filter_map(|(number, it)| Some((restorable(it)?.1, number)));
         let Some((last, number)) = ends.max().filter(|(last, _)| *last > self.last) else {
             return Ok(());
         };
