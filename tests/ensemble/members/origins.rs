@@ -384,10 +384,7 @@ fn with_one_refused_and_one_empty() -> (Cluster, String) {
 fn the_advice_of_a_refused_and_of_an_empty_member_loses_nothing() {
     let (mut cluster, _) = with_one_refused_and_one_empty();
     assert!(cluster.node(1).log().contains("only while the others serve"));
-    cluster.node(2).await_log("run `zkServer.sh stop` on all servers");
-    cluster.stop_all();
-    cluster.spawn(2);
-    cluster.start_node(3);
+    cluster.node(2).await_log("start an empty server with its id");
     fs::remove_dir_all(cluster.node(1).version_dir()).unwrap();
     cluster.start_all();
     assert!(has(&cluster, 1, "/later"), "{}", cluster.report());

@@ -296,12 +296,9 @@ fn mount_late(case: Case<'_>, cluster: &mut Cluster, dir: &str) {
         cluster,
         &format!("mv {dir}/version-2 volume; mkdir point; ln -s ../point {dir}/version-2"),
     );
-    // Voters without their logs elect a leader only when all are there.
-    if dir == "log" {
-        cluster.start_all()
-    } else {
-        start(cluster)
-    }
+    // Voters that miss logs elect a leader only when all are there. The mount hides some too.
+    let start = if dir == "log" { Cluster::start_all } else { start };
+    start(cluster);
     let line = "cksum volume/*";
     let before = on(cluster, 1, line);
     let mount = format!("ln -sfn ../volume {dir}/version-2");
