@@ -56,6 +56,10 @@ const EXPLAINED: &[(&str, &[&str])] = &[
         ],
     ),
     ("forgotten-gauge", &["looking metrics: outstanding_tls_handshake"]),
+    (
+        "refusals-without-a-quorum",
+        &["looking commands of owners: restore", "looking commands of owners: snapshot"],
+    ),
     ("initial-configuration", &["initial_configuration.initial_configuration: "]),
 ];
 

@@ -288,6 +288,13 @@ pub const TABLE: &[Deliberate] = &[
         ..UNSHOWN
     },
     Deliberate {
+        id: "refusals-without-a-quorum",
+        reason: "Without a quorum, Java answers the admin commands snapshot and restore with an error \
+                 and the status 200, so a script saves that error as its backup. zabkeeper answers \
+                 all commands with authorisation with 503.",
+        ..UNSHOWN
+    },
+    Deliberate {
         id: "hidden-set-watches",
         reason: "Java's setWatches tells any client whether a node exists and whether it was \
                  changed, even if the client may not read the node (CVE-2024-23944 fixed the \
