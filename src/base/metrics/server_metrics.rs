@@ -129,7 +129,8 @@ impl ServerMetrics {
 /// one of Java 3.10.
 #[must_use]
 pub fn is_unknown_to_java(name: &str) -> bool {
-    const NAMES: [&str; 7] = [
+    const NAMES: [&str; 8] = [
+        "lost_writes",
         "removed_files_count",
         "sequence_numbers_near_end",
         "tree_differences",

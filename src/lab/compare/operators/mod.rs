@@ -35,6 +35,7 @@ const EXPLAINED: &[(&str, &[&str])] = &[
     (
         "own-metrics",
         &[
+            "lost_writes",
             "removed_files_count",
             "sequence_numbers_near_end",
             "tree_differences",
