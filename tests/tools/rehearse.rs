@@ -188,6 +188,9 @@ fn a_lost_log_and_data_without_znodes_are_not_ready() {
     let mut site = Site::start(Target::Zabkeeper, &[]);
     site.server.kill();
     site.shell("rm data/version-2/log.*");
+    site.assert_not_ready("", &["files: no-log"]);
+    // Java leaves no such mark.
+    site.shell("rm data/version-2/syncedTo.*");
     site.assert_not_ready("", &["nothing was compared"]);
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/storage/plain");
     site.shell(&format!("cp '{golden}'/log.* data/version-2; rm data/version-2/log.1"));
