@@ -490,13 +490,13 @@ fn a_sample_of_both_tables_is_right() {
 }
 
 #[test]
-#[ignore = "starts an ensemble for each case"]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_reported_success_has_every_acknowledged_write() {
     play(any_sources());
 }
 
 #[test]
-#[ignore = "starts an ensemble for each case"]
+#[ignore = "a slow variant: scripts/test.sh --all"]
 fn a_healthy_source_never_fails() {
     play(healthy_sources());
 }
