@@ -379,7 +379,7 @@ if [ "$only" != debian ]; then
   use_binary "${given_binary:-$target/portable/$machine-unknown-linux-gnu/dist/zabkeeper}"
   if [ -z "$system_libraries" ] && ! check_portable "$binary"; then
     [ -n "$given_binary" ] || exit 1
-    echo "WARNING: this archive does not start on older systems. See scripts/optimize.sh --portable." >&2
+    echo "WARNING: this archive does not start on older systems. See scripts/dev/optimize.sh --portable." >&2
   fi
   make_binary "$name.debug"
   make_archive

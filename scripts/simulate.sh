@@ -22,23 +22,10 @@ usage: scripts/simulate.sh [--debug] [--seeds N] [--from SEED] [--with TEXT] [--
   --stacks                at the end, print the stack of each thread
   --global                check only what clients see, not the packets and disks
   --debug                 use the tests' build: quicker to make, slower to run, the same traces
-
---mutants, and --mutant NAME, call scripts/simulate-mutants.sh with the other arguments.
 EOF
 }
 
-# 0.1.0 had numbers of bugs in the names of mutants, and some mutants twice.
-present_name() { # NAME
-  case "$1" in
-    4646-fsync-after-newleader-ack) echo ack-newleader-before-sync ;;
-    3104-cut-and-forwarding-apart) echo cut-before-forwarding ;;
-    5088-om-unseeded-queue) echo unseeded-observer-master ;;
-    lost-ls-on-trunc-kept) echo pending-members-survive-trunc ;;
-    *) echo "${1#[0-9][0-9][0-9][0-9]-}" ;;
-  esac
-}
-
-profile=sim has_mutants='' arguments=()
+profile=sim arguments=()
 while [ "$#" -gt 0 ]; do
   case "$1" in
     --seeds | --from | --jobs | --seconds | --failures | --replay)
@@ -50,15 +37,8 @@ while [ "$#" -gt 0 ]; do
       shift
       ;;
     --verbose | --stacks) arguments+=("$1") ;;
-    --trace) ;; # A replay always prints it.
     --global) export SIM_GLOBAL_ONLY=1 ;;
     --debug) profile="test" ;;
-    --mutants | --patches) has_mutants=1 ;;
-    --mutant | --patch)
-      has_mutants=1
-      arguments+=("$(present_name "${2:?$1 needs a name}")")
-      shift
-      ;;
     --help | -h)
       usage
       exit 0
@@ -71,10 +51,6 @@ while [ "$#" -gt 0 ]; do
   shift
 done
 
-if [ -n "$has_mutants" ]; then
-  [ "$profile" = sim ] || note "mutants are always built with optimisation"
-  exec scripts/simulate-mutants.sh ${arguments[@]+"${arguments[@]}"}
-fi
 ensure_compiler
 ensure_rust
 exec cargo test --locked --profile "$profile" --test sim -- simulate ${arguments[@]+"${arguments[@]}"} \

@@ -498,7 +498,7 @@ fn no_file_names_a_path_of_one_machine() {
     report("paths of one machine", &findings);
 }
 
-/// `scripts/compare-mutants.sh` applies them to copies of the tree.
+/// `scripts/dev/compare-mutants.sh` applies them to copies of the tree.
 #[test]
 fn patches_with_bugs_fit_the_tree() {
     let mut found = Vec::new();

@@ -32,7 +32,7 @@ jobs:
           key: nightly-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/test.sh', 'scripts/lib/setup*.sh') }}
           path: |
             /usr/local/cargo/registry
-      - run: scripts/check-release.sh --first-seed "$(date +%s)0000" ${{ matrix.step }}
+      - run: scripts/dev/check-release.sh --first-seed "$(date +%s)0000" ${{ matrix.step }}
       - uses: actions/upload-artifact@v6
         if: always() # A cancelled job needs its log too.
         with:

@@ -1,4 +1,4 @@
-# Sourced after setup.sh, setup-releases.sh and setup-containers.sh: the systems of scripts/test-hosts.sh.
+# Sourced after setup.sh, setup-releases.sh and setup-containers.sh: the systems of scripts/dev/test-hosts.sh.
 # Each is a root directory in HOME_DIR.
 # shellcheck shell=bash
 

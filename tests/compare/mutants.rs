@@ -1,6 +1,6 @@
 //! Compare catches broken servers, and shows their bug in less than ten steps. Here a proxy fakes
 //! the bugs. `mutants/*.patch` put the same bugs into the server itself, and
-//! `scripts/compare-mutants.sh` builds and tests each of them.
+//! `scripts/dev/compare-mutants.sh` builds and tests each of them.
 //!
 //! The bugs are a wrong error code, an event after the reply instead of before it, and a wrong stat field.
 

@@ -1,6 +1,6 @@
 #!/bin/busybox sh
 # shellcheck shell=dash
-# The first process of the guest of scripts/test-hosts.sh, which has 32 processors, huge pages, an ext4 and
+# The first process of the guest of scripts/dev/test-hosts.sh, which has 32 processors, huge pages, an ext4 and
 # an XFS. Its last line says whether all has passed.
 set -eu
 [ "$$" = 1 ] || exit 2 # It must never touch the disks of another machine.

@@ -1,4 +1,4 @@
-//! A server reads each format of key store. `scripts/test-hosts.sh` runs this where there is no OpenSSL.
+//! A server reads each format of key store. `scripts/dev/test-hosts.sh` runs this where there is no OpenSSL.
 
 use std::process::Command;
 

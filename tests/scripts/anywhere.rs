@@ -32,8 +32,10 @@ impl Installation {
             let text = fs::read_to_string(&script).unwrap();
             write_script(&bin.join(script.file_name().unwrap()), &text);
         }
-        symlink(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib"), bin.join("lib"))
-            .unwrap();
+        for folder in ["lib", "dev", "bench"] {
+            let original = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts").join(folder);
+            symlink(original, bin.join(folder)).unwrap();
+        }
         let product = bin.join("zabkeeper");
         fs::write(&product, "#!/bin/sh\nfor word; do printf '%s\\n' \"$word\"; done\n").unwrap();
         let config = format!("dataDir={}\nclientPort=1\n", home.path().join("my data").display());
@@ -53,7 +55,7 @@ impl Installation {
         if !links.join("second").exists() {
             symlink("../my server/scripts", links.join("second")).unwrap();
         }
-        let first = links.join(name);
+        let first = links.join(Path::new(name).file_name().unwrap());
         if !first.exists() {
             symlink(format!("second/{name}"), &first).unwrap();
         }
@@ -126,13 +128,13 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
     let installation = Installation::new();
     let wrong = "--no-such-option";
     for (name, part) in [
-        ("check.sh", "Usage: "),
+        ("dev/check.sh", "Usage: "),
         ("test.sh", "The tests with one command"),
         ("simulate.sh", "usage: scripts/simulate.sh"),
-        ("simulate-coverage.sh", "scripts/simulate-coverage.sh [SEEDS]"),
+        ("dev/simulate-coverage.sh", "scripts/dev/simulate-coverage.sh [SEEDS]"),
         ("compare-with-java.sh", "Usage: "),
-        ("profile.sh", "Usage: "),
-        ("optimize.sh", "Usage: "),
+        ("bench/profile.sh", "Usage: "),
+        ("dev/optimize.sh", "Usage: "),
         ("bench-vs-java.sh", "Usage: "),
         ("bench-ensemble-vs-java.sh", "Usage: "),
         ("bench-publish.sh", "Usage: "),
@@ -142,7 +144,7 @@ fn scripts_for_developers_print_their_usage_from_anywhere() {
         ("bench-recovery.sh", "Usage: "),
         ("bench-maintenance.sh", "Usage: "),
         ("bench-storage.sh", "Usage: "),
-        ("compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),
+        ("dev/compare-mutants.sh", "compare-mutants.sh [--left SIDE]"),
         ("package.sh", "scripts/package.sh [--binary FILE]"),
     ] {
         let outcome = installation.run(name, &[wrong], None);

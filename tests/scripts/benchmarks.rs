@@ -111,7 +111,7 @@ fn the_tools_for_incidents_are_measured() {
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn a_server_is_profiled() {
-    has_figures("profile.sh --duration 1 --rows set8", "SyncThread");
+    has_figures("bench/profile.sh --duration 1 --rows set8", "SyncThread");
 }
 
 /// Two release builds take too long, so scripts stand in for the compiler. The servers and loads are real.
@@ -132,7 +132,7 @@ fn the_optimized_build_gets_the_profile_of_its_loads() {
         esac"#;
     fs::write(dir.path().join("tools"), tools).unwrap();
     let line = r#"for tool in rustc cargo llvm-profdata; do install -D tools bin/$tool; done
-        PATH="$PWD/bin:$PATH" CARGO_TARGET_DIR=target "$0"/optimize.sh --output fast; ./fast version"#;
+        PATH="$PWD/bin:$PATH" CARGO_TARGET_DIR=target "$0"/dev/optimize.sh --output fast; ./fast version"#;
     assert!(run(&dir, line).contains("-zabkeeper-0"));
 }
 

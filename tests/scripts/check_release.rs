@@ -1,4 +1,4 @@
-//! `scripts/check-release.sh`, in a small repository whose other scripts, compiler and product are stand-ins.
+//! `scripts/dev/check-release.sh`, in a small repository whose other scripts, compiler and product are stand-ins.
 
 use std::fs;
 use std::process::Command;
@@ -28,14 +28,14 @@ esac
 const SET_UP: &str = r#"
     git config --global user.name test; git config --global user.email test@example.org
     git init --quiet .
-    install -D "$0/scripts/check-release.sh" scripts/check-release.sh
+    install -D "$0/scripts/dev/check-release.sh" scripts/dev/check-release.sh
     install -D ../stand-in ../bin/cargo
     install ../stand-in ../bin/dpkg-deb
-    for name in check package simulate {simulate,compare}-mutants test test-{java-releases,kubernetes,hosts,applications,arm64}; do
+    for name in dev/{check,{simulate,compare}-mutants,test-hosts} package simulate test test-{java-releases,kubernetes,applications,arm64}; do
         install ../stand-in scripts/$name.sh
     done
     install -D "$0/scripts/lib/progress.sh" scripts/lib/progress.sh
-    for file in $(sed -n 's/^  *\. //p' scripts/check-release.sh); do
+    for file in $(sed -n 's/^  *\. //p' scripts/dev/check-release.sh); do
         install -D "$0/$file" "$file"
         printf '%s() { :; }\n' ensure_{java,zookeeper,compiler,rust} apt_install >"$file"
     done
@@ -68,7 +68,7 @@ impl Project {
 
     #[track_caller]
     fn check(&self, arguments: &str, code: i32, parts: &[&str]) {
-        let text = self.shell(&format!("scripts/check-release.sh {arguments}"), code);
+        let text = self.shell(&format!("scripts/dev/check-release.sh {arguments}"), code);
         assert!(parts.iter().all(|part| text.contains(part)), "{parts:?}: {text}");
     }
 
@@ -134,9 +134,9 @@ fn other_steps_run_side_by_side_in_another_clone() {
     }
     let project = Project::new();
     let others = r#"rm ~/check.sh.hook; cd ~/"my source"
-        scripts/check-release.sh seeds 2>&1 | grep 'another check runs'
-        scripts/check-release.sh --clone b seeds
-        scripts/check-release.sh --clone b >~/second 2>&1 &
+        scripts/dev/check-release.sh seeds 2>&1 | grep 'another check runs'
+        scripts/dev/check-release.sh --clone b seeds
+        scripts/dev/check-release.sh --clone b >~/second 2>&1 &
         for _ in {1..600}; do ! grep waiting ~/second || break; sleep 0.1; done
         grep 'waiting for another clone, which holds the step checks' ~/second"#;
     project.hook("check.sh", others);
@@ -174,10 +174,10 @@ fn nothing_prebuilt_or_uncommitted_is_checked() {
     let variables = r#"[ -z "$ZABKEEPER$ZABKEEPER_BIN$ZABKEEPER_COMMITS$CARGO_TARGET_DIR" ]"#;
     project.hook("check.sh", &format!("{variables}; mkdir target"));
     project.shell(
-        "echo 'exit 1' >scripts/check.sh
+        "echo 'exit 1' >scripts/dev/check.sh
          export ZABKEEPER{,_BIN,_COMMITS}=other CARGO_TARGET_DIR=target
          for commit in second third; do
-             git commit --quiet --allow-empty -m $commit; scripts/check-release.sh checks
+             git commit --quiet --allow-empty -m $commit; scripts/dev/check-release.sh checks
          done",
         0,
     );

@@ -77,7 +77,7 @@ fn java_3_10_0_is_replaced_and_put_back_securely_under_load() {
     replace_and_put_back("3.10.0", secured(setup(), &certificates));
 }
 
-/// `scripts/test-hosts.sh` runs this with the archive's binary, among old libraries.
+/// `scripts/dev/test-hosts.sh` runs this with the archive's binary, among old libraries.
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn a_secured_java_ensemble_is_replaced_and_put_back_under_load() {

@@ -146,7 +146,7 @@ def write_table(table):
 
 
 def parse_arguments(known):
-    parser = argparse.ArgumentParser(prog="scripts/simulate-mutants.sh", description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(prog="scripts/dev/simulate-mutants.sh", description=__doc__.split("\n")[0])
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="mutants of tests/sim/mutants [default: all]")
     add("--seeds", type=int, default=6000, help="give up after so many seeds [default: 6000]")

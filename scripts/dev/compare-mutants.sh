@@ -11,7 +11,7 @@ case "${1:-}" in
     '' | --left | [!-]*) ;;
     *) sed -n '2,/^set /{/^#/s/^# *//p}' "$0" >&2; exit 2 ;;
 esac
-root=$(cd "$(dirname "$(readlink -f "$0")")/.." && pwd)
+root=$(cd "$(dirname "$(readlink -f "$0")")/../.." && pwd)
 # shellcheck source=scripts/lib/progress.sh
 . "$root/scripts/lib/progress.sh"
 good=$root/target/debug/zabkeeper

@@ -7,7 +7,7 @@ set -euo pipefail
 
 usage() {
     cat <<'USAGE'
-Usage: scripts/profile.sh [OPTION]...
+Usage: scripts/bench/profile.sh [OPTION]...
 
   --rows LIST      only these workloads, separated by commas (--list names them)
   --duration S     seconds for each of the four measurements of a workload (default 5)
@@ -28,7 +28,7 @@ USAGE
 rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5 set1x3 mixed1x3 multi1x3
     large1x3 singlex3)
 
-root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
+root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd)
 rows=${rows_all[*]}
 duration=5 functions=25 parent=${TMPDIR:-/tmp} install=''
 # Seconds of load before the first measurement.

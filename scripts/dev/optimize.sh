@@ -6,7 +6,7 @@ set -euo pipefail
 
 usage() {
     cat <<'USAGE'
-Usage: scripts/optimize.sh [--portable] [--output FILE]
+Usage: scripts/dev/optimize.sh [--portable] [--output FILE]
 
 Builds a binary that counts how often its code runs, loads it for a minute, and builds the release
 again with these counts. All together takes some ten minutes on two cores. scripts/package.sh --binary
@@ -20,7 +20,7 @@ The counts differ a little from run to run, and so does the binary.
 USAGE
 }
 
-root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
+root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd)
 target=$(realpath -m "${CARGO_TARGET_DIR:-$root/target}")
 output=$target/optimized/zabkeeper portable=''
 

@@ -2,7 +2,7 @@
 # Checks a commit for a release, in a fresh clone and with no prebuilt binary. Ends with what has passed,
 # what has failed, and what could not run. It takes hours, and needs root on Debian 12 to run all steps.
 #
-#   scripts/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--seeds N] [--list]
+#   scripts/dev/check-release.sh [--commit COMMIT] [--dir DIR] [--keep-dependencies] [--seeds N] [--list]
 #                            [--first-seed N] [--clone NAME] [--all | STEP...]
 #
 # Without a STEP it resumes: it runs the usual steps that have not passed. The result of another commit
@@ -18,7 +18,7 @@
 # --seeds N            the number of new seeds for the simulator; 5000 by default
 # --first-seed N       the first of them; by default it follows from the version
 #
-# Example: scripts/check-release.sh --commit HEAD~1 packages faults
+# Example: scripts/dev/check-release.sh --commit HEAD~1 packages faults
 #
 # Exit codes, for the chosen steps: 0 all have passed; 1 one has failed; 2 wrong usage, or no clone;
 # 3 none has failed, but a step or a part of one could not run.
@@ -28,7 +28,7 @@
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 script="$(readlink -f "${BASH_SOURCE[0]}")"
-top="${script%/*/*}"
+top="${script%/*/*/*}"
 # shellcheck source=scripts/lib/progress.sh
 . "$top/scripts/lib/progress.sh"
 
@@ -71,7 +71,7 @@ declare -A reads=(
   [stories]="$shared_by_tests|tests/compare/|$test_script"
   [java-releases]="$shared_by_tests|tests/ensemble/|scripts/test-java-|$pages_of_java"
   [images]='packaging/|tests/containers/|scripts/test-kubernetes'
-  [hosts]="$shared_by_tests|tests/(hosts|ensemble|kerberos|interop)/|packaging/|scripts/test-hosts|docs/reference/differences"
+  [hosts]="$shared_by_tests|tests/(hosts|ensemble|kerberos|interop)/|packaging/|scripts/dev/test-hosts|docs/reference/differences"
   [faults]='packaging/commit'
   [java-failover]='packaging/commit'
   [seeds]='tests/(sim|search)/'
@@ -93,15 +93,15 @@ die() {
   exit 2
 }
 
-# Runs in the clone, in a subshell with `set -e`. Earlier commits have the sourced files only at these paths.
+# Runs in the clone, in a subshell with `set -e`.
 run_step() { # STEP
   local programs
-  # shellcheck source=scripts/setup.sh
-  . scripts/setup.sh
-  # shellcheck source=scripts/setup-releases.sh
-  . scripts/setup-releases.sh
+  # shellcheck source=scripts/lib/setup.sh
+  . scripts/lib/setup.sh
+  # shellcheck source=scripts/lib/setup-releases.sh
+  . scripts/lib/setup-releases.sh
   case $1 in
-    checks) scripts/check.sh ;;
+    checks) scripts/dev/check.sh ;;
     packages) build_packages ;;
     tests)
       mapfile -t programs < <(sed -n -E '/^\[\[test\]\]/{n;/"(ensemble|compare)"/d;s/^name = "(.*)"$/\1/p}' Cargo.toml)
@@ -115,7 +115,7 @@ run_step() { # STEP
       use_debian_binary
       with_packaged_binary scripts/test-kubernetes.sh images systemd
       ;;
-    hosts) with_packaged_binary scripts/test-hosts.sh ;;
+    hosts) with_packaged_binary scripts/dev/test-hosts.sh ;;
     faults) compare_faults faults ;;
     java-failover) compare_faults java-failover --set failover=java ;;
     seeds)
@@ -125,8 +125,8 @@ run_step() { # STEP
       cargo test --locked --profile sim --test search -- --ignored
       ;;
     mutants)
-      scripts/simulate-mutants.sh
-      scripts/compare-mutants.sh
+      scripts/dev/simulate-mutants.sh
+      scripts/dev/compare-mutants.sh
       ;;
     long-tls)
       { ensure_compiler && ensure_rust; } || cannot_run "no C compiler or Rust"

@@ -2,13 +2,13 @@
 # The checks that run nothing of the product: formatting, lints, documentation, dependencies, the
 # Go source and the shell scripts. A warning is an error.
 #
-#   scripts/check.sh [--quick] [--no-advisories] [--no-install]
+#   scripts/dev/check.sh [--quick] [--no-advisories] [--no-install]
 #
 # --quick leaves out the documentation, the mutants, the dependencies and Go. --no-advisories leaves out
 # only the published advisories for the dependencies.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 # shellcheck source=scripts/lib/setup.sh
 . scripts/lib/setup.sh
 
@@ -57,7 +57,7 @@ fi
 ensure_python() { type -P python3 >/dev/null || apt_install python3; }
 if [ -z "$quick" ] && has_linter python3 ensure_python; then
   step "the simulator's mutants compile"
-  scripts/simulate-mutants.sh --check
+  scripts/dev/simulate-mutants.sh --check
 fi
 
 if [ -z "$quick" ] && has_linter cargo-deny ensure_cargo_deny "$target"; then

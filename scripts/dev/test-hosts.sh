@@ -2,7 +2,7 @@
 # Tests the archive's binary with old libraries and on an older kernel. It needs root on Debian 12 for
 # x86_64, and micromamba.
 #
-#   scripts/test-hosts.sh [STAGE]...
+#   scripts/dev/test-hosts.sh [STAGE]...
 #
 # glibc      in a root with only glibc 2.17: key stores, host names, and the replacement of a Java
 #            ensemble with TLS and SASL under load, and back
@@ -11,14 +11,14 @@
 # kernel     on Debian 12's kernel in qemu: an ensemble, frozen file systems, and memory with 32 processors
 # openssl    the unit tests of TLS, and the comparison of certificates with Java, with the built-in OpenSSL
 #
-# Example: ZABKEEPER=/opt/zabkeeper/bin/zabkeeper scripts/test-hosts.sh glibc kernel
+# Example: ZABKEEPER=/opt/zabkeeper/bin/zabkeeper scripts/dev/test-hosts.sh glibc kernel
 #
 # Exit codes: 0 all has passed; 2 wrong usage, or a tool is missing; any other means a failure.
 # Environment: ZABKEEPER names the binary; without it the archive is built. ZOOKEEPER_HOME and
 # CARGO_TARGET_DIR as for scripts/test.sh.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
-root="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd -P)"
+root="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -P)"
 # shellcheck source=scripts/lib/binary.sh
 . "$root/scripts/lib/binary.sh"
 choose_binary ''
@@ -35,7 +35,7 @@ cd "$root"
 stages=(glibc kerberos debian-11 kernel openssl)
 for stage in "$@"; do
   [[ " ${stages[*]} " != *" $stage "* ]] || continue
-  sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test-hosts.sh
+  sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/dev/test-hosts.sh
   [[ $stage =~ ^(-h|--help)$ ]] || exit 2
   exit 0
 done

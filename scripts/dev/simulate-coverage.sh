@@ -2,7 +2,7 @@
 # Measures which lines of the server the simulator alone runs. Needs llvm-profdata and llvm-cov of
 # rustc's LLVM version (rustc -vV): from `rustup component add llvm-tools`, or on the PATH.
 #
-#   scripts/simulate-coverage.sh [SEEDS]      500 by default
+#   scripts/dev/simulate-coverage.sh [SEEDS]      500 by default
 #
 # Prints a row for each folder, and writes the lines with their counts to target/coverage/lines.txt.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
@@ -18,7 +18,7 @@ if [ "${RUSTC_WORKSPACE_WRAPPER:-}" = "$0" ]; then
 fi
 
 self="$(readlink -f "${BASH_SOURCE[0]}")"
-cd "$(dirname "$self")/.."
+cd "$(dirname "$self")/../.."
 # shellcheck source=scripts/lib/setup.sh
 . scripts/lib/setup.sh
 
