@@ -323,8 +323,10 @@ make_debian_packages() {
   ln -s /etc/zookeeper/conf "$tree/usr/share/zookeeper/conf"
   ln -s /var/log/zookeeper "$tree/usr/share/zookeeper/logs"
   install -D -m 644 "$files/zoo.cfg" "$tree/etc/zookeeper/conf_default/zoo.cfg"
-  mkdir -p "$tree"/var/{lib,log}/zookeeper "$tree/usr/share/man/man1"
-  gzip -9 -n <"$files/zabkeeper.1" >"$tree/usr/share/man/man1/zabkeeper.1.gz"
+  mkdir -p "$tree"/var/{lib,log}/zookeeper
+  ${emulator:+"$emulator"} "$binary" man-pages "$tree/usr/share/man/man1"
+  cat "$files/man-sections.roff" >>"$tree/usr/share/man/man1/zabkeeper.1"
+  gzip -9 -n "$tree"/usr/share/man/man1/*.1
   install -D -m 644 -t "$tree/usr/share/doc/zookeeper/conf" \
     "$top"/conf/{grafana-dashboard.json,prometheus-alerts.yml}
   # zoo.cfg names pages by their old paths: if it changed, dpkg would stop to ask all who have edited theirs.

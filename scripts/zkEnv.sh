@@ -44,8 +44,8 @@ read_text() { # FILE
   local head
   head="$(od -An -tx1 -N2 "$1" 2>/dev/null | tr -d ' ')"
   case "$head" in
-    fffe | [0-7]?00) iconv -f UTF-16LE -t UTF-8 ;;
-    feff | 00[0-7]?) iconv -f UTF-16BE -t UTF-8 ;;
+    fffe) iconv -f UTF-16LE -t UTF-8 ;;
+    feff) iconv -f UTF-16BE -t UTF-8 ;;
     *) cat ;;
   esac <"$1" | LC_ALL=C sed $'s/\r$//' | tr '\r' '\n' | LC_ALL=C sed $'s/^\xef\xbb\xbf//'
 }

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, Parser};
@@ -74,12 +74,15 @@ const COMMANDS: &[(&str, &[Row])] = &[
     ]),
     ("Other", &[
         ("completions", "Print completions for bash, zsh or fish", |_, args| print_completions(args)),
+        ("man-pages", "Write the man pages into a directory", |_, args| write_man_pages(args)),
         ("version", "Print the version (also -V, --version)", |_, args| print_version(args)),
     ]),
 ];
 
 /// The commands that answer `help SUBCOMMAND` themselves.
 const WITH_SUBCOMMANDS: [&str; 5] = ["bench", "cluster", "compare", "leader", "membership"];
+
+const ABOUT: &str = "A server for Apache ZooKeeper's clients and ensembles, and its tools";
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -109,6 +112,16 @@ struct Completions {
     shell: Shell,
 }
 
+/// Writes zabkeeper.1, and a page for each command.
+#[derive(Parser)]
+#[command(name = "man-pages", bin_name = "zabkeeper man-pages", no_binary_name = true)]
+#[command(after_help = "Example:\n  zabkeeper man-pages ~/.local/share/man/man1\n\n\
+                        Exit codes: 0 written; 1 not written; 2 wrong arguments.")]
+struct ManPages {
+    /// It is created if necessary
+    directory: PathBuf,
+}
+
 fn main() -> ExitCode {
     version::set_build(env!("ZABKEEPER_COMMIT_SUFFIX"), env!("ZABKEEPER_BUILT_ON"));
     let args: Vec<OsString> = std::env::args_os().skip(1).collect();
@@ -130,7 +143,6 @@ fn main() -> ExitCode {
         [] => return without_command(&args),
     };
     let name = match name.to_str() {
-        Some("--check-config") => Some("check-config"),
         Some("--version" | "-V") => Some("version"),
         name => name,
     };
@@ -160,7 +172,7 @@ fn without_command(args: &[OsString]) -> ExitCode {
     }
     let template = format!("{{about}}\n\nUsage: {{usage}}\n\nCommands:{list}{{after-help}}");
     let mut program = Command::new("zabkeeper")
-        .about("A server for Apache ZooKeeper's clients and ensembles, and its tools")
+        .about(ABOUT)
         .no_binary_name(true)
         .arg_required_else_help(true)
         .subcommand_required(true)
@@ -192,19 +204,42 @@ fn next_step(word: &str) -> Option<String> {
     }
 }
 
-fn print_completions(args: Args) -> ExitCode {
-    let shell = Completions::parse_from(args).shell;
+/// All commands, with the options that clap knows.
+fn syntax() -> Command {
     let mut known = tools::syntax();
     known.extend([bench::syntax(), cluster::syntax(), compare::syntax(), soak::syntax()]);
     known.extend([config_check::syntax(), doctor::syntax(), membership_tool::syntax()]);
-    known.extend([rehearse::syntax(), Completions::command()]);
-    let mut program = Command::new("zabkeeper").subcommands(commands().map(|(name, about, _)| {
+    known.extend([rehearse::syntax(), Completions::command(), ManPages::command()]);
+    let subcommands = commands().map(|(name, about, _)| {
         let syntax = known.iter().find(|command| command.get_name() == *name).cloned();
         let with_files = || Command::new(*name).arg(clap::Arg::new("FILE").num_args(0..));
-        syntax.unwrap_or_else(with_files).bin_name(format!("zabkeeper {name}")).about(*about)
-    }));
+        let command = syntax.unwrap_or_else(with_files);
+        // Those with the syntax of Java's programs have a help of their own.
+        let command = match command.get_after_help() {
+            Some(_) => command,
+            None => command.after_help(format!("zabkeeper {name} --help has all of its options.")),
+        };
+        command.bin_name(format!("zabkeeper {name}")).about(*about)
+    });
+    Command::new("zabkeeper").about(ABOUT).after_help(AFTER_HELP).subcommands(subcommands)
+}
+
+fn write_man_pages(args: Args) -> ExitCode {
+    let directory = ManPages::parse_from(args).directory;
+    let created = std::fs::create_dir_all(&directory);
+    match created.and_then(|()| clap_mangen::generate_to(syntax(), &directory)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            let text = format!("{}: {error}", directory.display());
+            console::fail(text, exit_code::ExitCode::UnexpectedError).into()
+        }
+    }
+}
+
+fn print_completions(args: Args) -> ExitCode {
+    let shell = Completions::parse_from(args).shell;
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut program, "zabkeeper", &mut script);
+    clap_complete::generate(shell, &mut syntax(), "zabkeeper", &mut script);
     console::finish(&String::from_utf8_lossy(&script), exit_code::ExitCode::ExecutionFinished)
         .into()
 }

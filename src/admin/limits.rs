@@ -9,9 +9,10 @@ use ipnet::IpNet;
 
 use super::json::Json;
 use super::maintenance::Done;
-use crate::common::config::{parse_bytes, parse_duration};
+use crate::common::config::parse_bytes;
 use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::validate_path;
+use crate::common::text::duration;
 use crate::common::time;
 use crate::http::Request;
 use crate::proto::SessionId;
@@ -116,7 +117,7 @@ fn read_limit(request: &Request<'_>) -> Result<RateLimit, String> {
         Some("report") => true,
         Some(mode) => return Err(format!("mode={mode}: expected enforce or report")),
     };
-    let duration = |text| parse_duration(text).map_err(|why| format!("for={text}: {why}"));
+    let duration = |text| duration::parse(text).map_err(|why| format!("for={text}: {why}"));
     let until_ns = request.parameter("for").map(duration).transpose()?.map(|duration| {
         time::elapsed_ns().saturating_add(duration.as_nanos().try_into().unwrap_or(i64::MAX))
     });

@@ -22,17 +22,17 @@ use crate::client::{Security, ZooKeeper};
 use crate::common::config::client_options::{self as options, HEADING, TlsArgs};
 use crate::common::config::jvm_flags::CLIENT_VARIABLES;
 use crate::common::config::login_variables::{LoginVariables, left_out_note};
-use crate::common::config::{SystemProperties, TlsSettings, parse_duration};
+use crate::common::config::{SystemProperties, TlsSettings};
 use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
 use crate::common::path_utils::validate_path;
+use crate::common::text::duration::{self, DAY, MILLISECOND, SECOND};
 use crate::common::text::krb5_conf;
 
 /// The default of `--timeout` for questions about a server's state.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The default for work in a session. A new configuration has to reach a quorum of its own.
 pub(crate) const WORK_TIMEOUT: Duration = Duration::from_secs(30);
-const TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 /// The flags that take a value. `secure` is the only other one.
 pub(crate) const VALUE_FLAGS: [&str; 7] =
     ["servers", "ca", "cert", "key", "auth-file", "sasl", "timeout"];
@@ -294,8 +294,6 @@ pub(crate) fn tls(
 }
 
 /// A number without a unit means seconds.
-fn timeout(text: &str) -> Result<Duration, String> {
-    let timeout = text.parse().map(Duration::from_secs).or_else(|_| parse_duration(text)).ok();
-    let timeout = timeout.filter(|timeout| !timeout.is_zero() && *timeout <= TIMEOUT_MAX);
-    timeout.ok_or_else(|| "expected a time from 1ms to 1d, such as 5s".to_owned())
+pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
+    duration::parse_in(text, SECOND, MILLISECOND..=DAY)
 }

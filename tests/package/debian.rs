@@ -171,19 +171,9 @@ fn package_has_the_manual_and_the_version_of_the_binary() {
     tree.run(&format!("dpkg --compare-versions {version} gt 1:3.9.4+zabkeeper0.1.0"));
 
     tree.run("cd /usr/share && test -s bash-completion/*/zabkeeper -a -s zsh/*/_zabkeeper");
-    tree.run("gzip --test /usr/share/man/man1/zabkeeper.1.gz");
-}
-
-#[test]
-fn the_man_page_has_a_paragraph_for_each_command() {
-    let page = include_str!("../../packaging/debian/zabkeeper.1").replace("\\-", "-");
-    let help = output(Command::new(env!("CARGO_BIN_EXE_zabkeeper")).arg("--help"));
-    let lines = help.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let commands: Vec<&str> = lines.filter(|name| name.starts_with(char::is_lowercase)).collect();
-    assert!(commands.len() > 10, "{help}");
-    for command in commands.iter().filter(|name| **name != "zabkeeper") {
-        assert!(page.contains(&format!(".TP\n\\fB{command}")), "{command}");
-    }
+    tree.run(
+        "gzip --test /usr/share/man/man1/zabkeeper.1.gz /usr/share/man/man1/zabkeeper-status.1.gz",
+    );
 }
 
 #[test]

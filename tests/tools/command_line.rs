@@ -8,6 +8,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use regex::Regex;
 use tempfile::TempDir;
 
 use crate::support::{TIMEOUT, wait_until};
@@ -109,6 +110,54 @@ fn every_command_has_help_and_refuses_an_unknown_option() {
     assert!(faults.is_empty(), "\n{}", faults.join("\n"));
 }
 
+/// The options of a command and of its subcommands whose name or help speaks of a duration.
+fn options_with_a_time(command: &str) -> Vec<String> {
+    const OTHERS: [&str; 7] =
+        ["--rate", "--requests", "--bytes", "--since", "--until", "--to-time", "--writers"];
+    let option = Regex::new(r"(?m)^ +(?:-\w, )?(--[\w-]+) <\w+>\s.*").unwrap();
+    let time = r"<(TIME|S|MS|H)>|timeout|duration|interval|[sS]econds\b|[hH]ow long";
+    let time = Regex::new(time).unwrap();
+    let help = run(Path::new("."), &format!("{command} --help")).out;
+    let found = option.captures_iter(&help).filter(|found| time.is_match(&found[0]));
+    let found = found.filter(|found| !OTHERS.contains(&&found[1]));
+    let mut all = Vec::from_iter(found.map(|found| format!("{command} {}", &found[1])));
+    if !["cli", "cluster cli"].contains(&command.trim()) {
+        let below = commands(&help).into_iter().map(|name| format!("{command} {name}"));
+        all.extend(below.flat_map(|command| options_with_a_time(&command)));
+    }
+    all
+}
+
+#[test]
+fn every_option_with_a_time_takes_units_and_fractions() {
+    let options = options_with_a_time("");
+    assert!(options.len() > 60, "{options:?}");
+    let mut faults = Vec::new();
+    for option in &options {
+        // A value is checked before --help ends the command. The tick of a soak is at most 10 s.
+        let long = if option.ends_with("soak --tick") { "0.1m" } else { "2m" };
+        for (value, code) in [("1.5s", 0), (long, 0), ("soon", 2)] {
+            let outcome = run(Path::new("."), &format!("{option}={value} --help"));
+            if outcome.code != Some(code) {
+                faults.push(format!("{option}={value}: {:?} {}", outcome.code, outcome.err));
+            }
+        }
+    }
+    assert!(faults.is_empty(), "of {} options:\n{}", options.len(), faults.join("\n"));
+}
+
+#[test]
+fn every_command_has_a_man_page() {
+    let dir = TempDir::new().unwrap();
+    assert_eq!(run(dir.path(), "man-pages man1").code, Some(0));
+    let page = |name: &str| fs::read_to_string(dir.path().join(format!("man1/{name}.1"))).unwrap();
+    for command in commands(&run(dir.path(), "--help").out) {
+        assert!(page("zabkeeper").replace("\\-", "-").contains(&format!("zabkeeper-{command}(1)")));
+        assert!(page(&format!("zabkeeper-{command}")).contains(".SH SYNOPSIS"), "{command}");
+    }
+    assert!(page("zabkeeper-status").contains(r"\-\-can\-stop"));
+}
+
 #[test]
 fn shells_complete_commands_and_options() {
     let dir = TempDir::new().unwrap();
@@ -153,7 +202,7 @@ fn other_spellings_give_the_same() {
         ("--help", &["help", "-h"][..]),
         ("version", &["-V", "--version", "version -Dname=value"]),
         ("server --help", &["server -h", "help server", "server 0 data -Dname=value --help"]),
-        ("check-config --help", &["--check-config -h", "check-config help", "help check-config"]),
+        ("check-config --help", &["check-config -h", "check-config help", "help check-config"]),
         ("membership --help", &["membership help", "help membership"]),
         ("bench get --help", &["help bench get"]),
         ("doctor --json data", &["doctor -Dname=value data -Xmx1g --json --json"]),

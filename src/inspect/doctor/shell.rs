@@ -44,7 +44,7 @@ mod tests {
         for (path, expected) in [
             ("/var/lib/zookeeper/version-2/log.1", "/var/lib/zookeeper/version-2/log.1"),
             ("my data/log.1", "'my data/log.1'"),
-            ("it's $HOME", r"'it'\''s $HOME'"),
+            ("it's $HOME", r#""it's "'$HOME'"#),
         ] {
             assert_eq!(quote(Path::new(path)), expected);
         }

@@ -2,11 +2,13 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use super::security_args::SecurityArgs;
 use crate::common::config::client_options::{SERVERS, variable};
+use crate::common::text::duration::{DAY, MICROSECOND, MILLISECOND, SECOND, count_of, parse_in};
 use crate::loadgen::watch::WatchMode;
 
 /// Load generator for any ZooKeeper server.
@@ -168,7 +170,7 @@ pub struct LoadArgs {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub threads: u32,
     /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(long, default_value_t = 30_000, value_parser = session_timeout)]
     pub session_timeout: i32,
     /// Parent of all test nodes; created if missing.
     #[arg(long, default_value = "/zabkeeper-bench")]
@@ -260,7 +262,7 @@ pub struct WatchArgs {
 #[derive(Debug, Clone, Args)]
 pub struct IdleArgs {
     /// Milliseconds between the pings of a session; by default a third of the session timeout.
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_parser = count_of::<u64>(MILLISECOND, 1..=u32::MAX))]
     pub ping_interval: Option<u64>,
     /// Nodes that each session watches.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
@@ -419,7 +421,7 @@ pub struct OutageArgs {
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub size: u32,
     /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(long, default_value_t = 30_000, value_parser = session_timeout)]
     pub session_timeout: i32,
     /// Common options.
     #[command(flatten)]
@@ -445,14 +447,14 @@ pub struct PausesArgs {
     /// Seconds of load before measuring.
     #[arg(long, default_value_t = 3.0, value_parser = seconds)]
     pub warmup: f64,
-    /// Whole seconds to measure.
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    /// Seconds to measure. Each one has its figure, so a fraction is rounded up.
+    #[arg(long, default_value_t = 60, value_parser = whole_seconds)]
     pub duration: u64,
     /// Data bytes of a node.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub size: u32,
     /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(long, default_value_t = 30_000, value_parser = session_timeout)]
     pub session_timeout: i32,
     /// Common options.
     #[command(flatten)]
@@ -486,7 +488,7 @@ pub struct MaintenanceArgs {
     #[arg(long, default_value_t = 1.0, value_parser = seconds)]
     pub pause: f64,
     /// Session timeout to request, in milliseconds.
-    #[arg(long, default_value_t = 30_000, value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(long, default_value_t = 30_000, value_parser = session_timeout)]
     pub session_timeout: i32,
     /// Common options.
     #[command(flatten)]
@@ -528,10 +530,10 @@ pub struct SteadyArgs {
 #[derive(Debug, Clone, Args)]
 pub struct ZoneArgs {
     /// Microseconds to add to each fsync and fdatasync.
-    #[arg(long, default_value_t = 2000)]
+    #[arg(long, default_value_t = 2000, value_parser = count_of::<u32>(MICROSECOND, 0..=u32::MAX))]
     pub sync_us: u32,
     /// Microseconds to add to each round trip.
-    #[arg(long, default_value_t = 1000)]
+    #[arg(long, default_value_t = 1000, value_parser = count_of::<u32>(MICROSECOND, 0..=u32::MAX))]
     pub round_trip_us: u32,
     /// The program and its arguments.
     #[arg(required = true, trailing_var_arg = true)]
@@ -571,10 +573,15 @@ fn warmup(text: &str) -> Result<Warmup, String> {
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) if (0.0..=1_000_000.0).contains(&seconds) => Ok(seconds),
-        _ => Err("not a number of seconds".to_owned()),
-    }
+    parse_in(text, SECOND, Duration::ZERO..=12 * DAY).map(|time| time.as_secs_f64())
+}
+
+fn whole_seconds(text: &str) -> Result<u64, String> {
+    parse_in(text, SECOND, SECOND..=DAY).map(|time| time.as_secs_f64().ceil() as u64)
+}
+
+fn session_timeout(text: &str) -> Result<i32, String> {
+    count_of(MILLISECOND, 1..=i32::MAX.unsigned_abs())(text)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::error::{Result, refused, warn};
 use super::model::{ID_MAX, NodeId, Role};
 use super::unused::without_unused;
+use crate::common::text::duration::{self, MILLISECOND, SECOND, count_of};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -100,8 +101,8 @@ pub(super) enum Command {
         #[arg(long)]
         json: bool,
         /// Wait at most so many seconds for exit code 0
-        #[arg(long, value_name = "S", default_value_t = 0)]
-        wait: u32,
+        #[arg(long, value_name = "S", default_value = "0", value_parser = wait)]
+        wait: Duration,
     },
     /// Print the ends of the logs
     #[command(after_help = "Example: zabkeeper cluster logs -f 2")]
@@ -200,8 +201,8 @@ pub(super) struct Nodes {
 #[derive(Debug, Args)]
 pub(super) struct Wait {
     /// How many seconds to wait for the nodes; 0 does not wait until they serve [default: 60]
-    #[arg(long, value_name = "S")]
-    wait: Option<u32>,
+    #[arg(long, value_name = "S", value_parser = wait)]
+    wait: Option<Duration>,
 }
 
 // Which implementation runs where.
@@ -245,7 +246,7 @@ pub(super) struct Shape {
     #[arg(long)]
     pub sasl: bool,
     /// tickTime [default: 2000]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(long, value_name = "MS", value_parser = count_of::<i32>(MILLISECOND, 1..=i32::MAX.unsigned_abs()))]
     pub tick: Option<i32>,
     /// A line for every node's zoo.cfg. May be repeated
     #[arg(long, value_name = "LINE")]
@@ -307,8 +308,12 @@ impl Wait {
 
     /// For commands that do not wait unless they are told to.
     pub(super) fn given(&self) -> Option<Duration> {
-        self.wait.map(|seconds| Duration::from_secs(seconds.into()))
+        self.wait
     }
+}
+
+fn wait(text: &str) -> std::result::Result<Duration, String> {
+    duration::parse_in(text, SECOND, Duration::ZERO..=SECOND * u32::MAX)
 }
 
 impl CommandLine {

@@ -66,7 +66,7 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             let Some(timeout) = nodes.wait.given() else { return Ok(true) };
             Probe::new(dir, cluster)?.await_serving(cluster, &ids, timeout).map(done)
         }),
-        Command::Status { json, wait } => status(dir, json, Duration::from_secs(wait.into())),
+        Command::Status { json, wait } => status(dir, json, wait),
         Command::Logs { ids, follow } => Err(logs(dir, &ids, follow)?),
         Command::Trace(args) => trace::run(dir, &args).map(done),
         Command::Cli { arguments } => Err(cli(dir, &arguments)?),

@@ -10,9 +10,9 @@ use super::certificates::Identity;
 use super::directory::{Directory, create_folder, write, write_secret};
 use super::error::{Result, at, failed};
 use super::model::{Cluster, NodeId, connect_string};
-use super::quoting::for_shell;
 use crate::client::Security;
 use crate::common::config::{SystemProperties, TlsSettings, client_options as options};
+use crate::common::text::shell::quote_text;
 
 pub(super) const CA: &str = "tls/ca.pem";
 const CA_KEY: &str = "tls/ca.key";
@@ -108,7 +108,7 @@ pub(super) fn shell_variables(dir: &Directory, cluster: &Cluster) -> String {
             // An empty one counts as unset, and fish has no `unset`.
             _ => return format!("export {name}=;\n"),
         };
-        format!("export {name}={};\n", for_shell(&value))
+        format!("export {name}={};\n", quote_text(&value))
     };
     options::OF_AN_ENSEMBLE.map(line).concat()
 }

@@ -3,9 +3,11 @@
 //! Scripts read `nodes.tsv`, so it keeps its six columns: id, role, kind, client port, quorum port,
 //! election port. The rest is in `cluster.json`. The clusters of 0.1.0 lack that file.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::error::{Result, refused};
 
@@ -68,10 +70,32 @@ pub(super) enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Release(pub u16, pub u16, pub u16);
 
+/// The content of `cluster.json`.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Details {
+    tls: bool,
+    sasl: bool,
+    relay: bool,
+    trace: bool,
+    first_port: Option<u16>,
+    sides: Vec<Vec<NodeId>>,
+    nodes: BTreeMap<String, NodeDetails>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct NodeDetails {
+    admin_port: Option<u16>,
+    java_home: Option<String>,
+    release: Option<String>,
+    own_address: bool,
+}
+
 impl Cluster {
     /// Reads the two files. Errors: what is wrong with them.
     pub(super) fn parse(table: &str, details: Option<&str>) -> std::result::Result<Self, String> {
-        let details: Value = serde_json::from_str(details.unwrap_or("{}"))
+        let details: Details = serde_json::from_str(details.unwrap_or("{}"))
             .map_err(|error| format!("cluster.json: {error}"))?;
         let mut nodes = Vec::new();
         for (line, number) in table.lines().zip(1_usize..).filter(|(line, _)| !line.is_empty()) {
@@ -81,16 +105,14 @@ impl Cluster {
         if nodes.is_empty() {
             return Err("nodes.tsv is empty".to_owned());
         }
-        let flag = |name| details.get(name) == Some(&Value::Bool(true));
-        let sides = details.get("sides").cloned().map_or(Ok(Vec::new()), serde_json::from_value);
         Ok(Cluster {
             nodes,
-            has_tls: flag("tls"),
-            has_sasl: flag("sasl"),
-            has_relay: flag("relay"),
-            is_traced: flag("trace"),
-            first_port: details.get("first_port").and_then(port),
-            sides: sides.map_err(|error| format!("cluster.json: sides: {error}"))?,
+            has_tls: details.tls,
+            has_sasl: details.sasl,
+            has_relay: details.relay,
+            is_traced: details.trace,
+            first_port: details.first_port,
+            sides: details.sides,
         })
     }
 
@@ -106,22 +128,22 @@ impl Cluster {
     /// The text of `cluster.json`.
     pub(super) fn details(&self) -> String {
         let entry = |node: &Node| {
-            let details = json!({
-                "admin_port": node.admin_port,
-                "java_home": node.java_home,
-                "release": node.release.map(|release| release.to_string()),
-                "own_address": node.has_own_address,
-            });
+            let details = NodeDetails {
+                admin_port: node.admin_port,
+                java_home: node.java_home.clone(),
+                release: node.release.map(|release| release.to_string()),
+                own_address: node.has_own_address,
+            };
             (node.id.to_string(), details)
         };
-        let details = json!({
-            "tls": self.has_tls,
-            "sasl": self.has_sasl,
-            "relay": self.has_relay,
-            "trace": self.is_traced,
-            "first_port": self.first_port,
-            "sides": self.sides,
-            "nodes": self.nodes.iter().map(entry).collect::<Map<_, _>>(),
+        let details = json!(Details {
+            tls: self.has_tls,
+            sasl: self.has_sasl,
+            relay: self.has_relay,
+            trace: self.is_traced,
+            first_port: self.first_port,
+            sides: self.sides.clone(),
+            nodes: self.nodes.iter().map(entry).collect(),
         });
         format!("{details:#}\n")
     }
@@ -162,10 +184,10 @@ impl Cluster {
 }
 
 impl Node {
-    fn parse(line: &str, details: &Value) -> Option<Node> {
+    fn parse(line: &str, details: &Details) -> Option<Node> {
         let cells: Vec<&str> = line.split_whitespace().collect();
         let [id, role, kind, client, quorum, election] = cells.as_slice() else { return None };
-        let detail = |name| details.get("nodes")?.get(*id)?.get(name);
+        let details = details.nodes.get(*id).cloned().unwrap_or_default();
         Some(Node {
             id: id.parse().ok().filter(|id| (1..=ID_MAX).contains(id))?,
             role: Role::parse(role)?,
@@ -173,10 +195,10 @@ impl Node {
             client_port: client.parse().ok()?,
             quorum_port: quorum.parse().ok()?,
             election_port: election.parse().ok()?,
-            admin_port: detail("admin_port").and_then(port),
-            java_home: detail("java_home").and_then(Value::as_str).map(str::to_owned),
-            release: detail("release").and_then(Value::as_str).and_then(Release::parse),
-            has_own_address: detail("own_address") == Some(&Value::Bool(true)),
+            admin_port: details.admin_port,
+            java_home: details.java_home,
+            release: details.release.as_deref().and_then(Release::parse),
+            has_own_address: details.own_address,
         })
     }
 
@@ -233,10 +255,6 @@ pub(super) fn list(ids: &[NodeId]) -> String {
 pub(super) fn connect_string<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> String {
     let addresses = nodes.into_iter().map(|node| format!("127.0.0.1:{}", node.client_port));
     addresses.collect::<Vec<_>>().join(",")
-}
-
-fn port(value: &Value) -> Option<u16> {
-    value.as_u64()?.try_into().ok()
 }
 
 #[cfg(test)]

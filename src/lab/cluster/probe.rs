@@ -171,7 +171,7 @@ impl<'a> Probe<'a> {
             }
             if Instant::now() >= deadline {
                 let states = states.iter().map(|state| format!("{} ({})", state.id, state.role));
-                let (states, seconds) = (Vec::from_iter(states).join(", "), timeout.as_secs());
+                let (states, seconds) = (Vec::from_iter(states).join(", "), timeout.as_secs_f64());
                 return Err(failed(format!("{complaint} after {seconds} s: {states}")));
             }
             sleep(POLL_INTERVAL);

@@ -1,13 +1,4 @@
-//! Quotes for text that a shell or a JVM splits.
-
-/// A text as one argument of a POSIX shell.
-pub(super) fn for_shell(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-,:=+".contains(c);
-    if text.chars().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
+//! Quotes for text that a JVM splits.
 
 /// Flags as the value of `JAVA_TOOL_OPTIONS`. That variable knows quotes, but no escapes; those of
 /// Java's scripts know neither.

@@ -11,9 +11,10 @@ use super::directory::Directory;
 use super::error::Result;
 use super::model::{Cluster, Kind, Node, connect_string};
 use super::probe::{NodeState, Probe};
-use super::quoting::{for_jvm, for_shell};
+use super::quoting::for_jvm;
 use super::{network, relay_control};
 use crate::common::net::wire::Wire;
+use crate::common::text::shell::quote_text;
 
 /// The columns: the head, the key in JSON, and the least width.
 const COLUMNS: [(&str, &str, usize); 11] = [
@@ -113,22 +114,22 @@ impl<'a> Status<'a> {
             let text = "down, so the nodes cannot reach each other; `start` restarts it";
             notes.push(("relay:", text.to_owned()));
         }
-        let env = format!("zabkeeper cluster env --dir {}", for_shell(dir.path()));
+        let env = format!("zabkeeper cluster env --dir {}", quote_text(dir.path()));
         notes.push(("tools:", format!("eval \"$({env})\"")));
         let flags = credentials::client_flags(dir, cluster);
         if flags.is_empty() {
             return notes;
         }
-        let is_plain = for_shell(dir.path()) == dir.path();
+        let is_plain = quote_text(dir.path()) == dir.path();
         let variable = if is_plain { "CLIENT_JVMFLAGS" } else { "JAVA_TOOL_OPTIONS" };
-        let flags = for_shell(&for_jvm(&flags));
+        let flags = quote_text(&for_jvm(&flags));
         notes.push(("java:", format!("{variable}={flags} zkCli.sh -server {clients}")));
         // A string of JSON is one of Python too.
         let literal = |name| json!(dir.file(name));
         let mut kazoo = format!("KazooClient(\"{clients}\"");
         if cluster.has_tls {
             let files = [CA, CLIENT_CERTIFICATE, CLIENT_KEY];
-            let [ca, certificate, key] = files.map(|name| for_shell(&dir.file(name)));
+            let [ca, certificate, key] = files.map(|name| quote_text(&dir.file(name)));
             notes.push(("pem:", format!("CA={ca} CERT={certificate} KEY={key}")));
             let [ca, certificate, key] = files.map(literal);
             kazoo += &format!(", use_ssl=True, ca={ca}, certfile={certificate}, keyfile={key}");

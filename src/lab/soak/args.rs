@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::{Parser, value_parser};
 
+use crate::common::text::duration::{self, DAY, HOUR, MICROSECOND, MILLISECOND, count_of};
+
 const AFTER_HELP: &str = "\
 Examples:
   zabkeeper soak --hours 0.1
@@ -43,7 +45,7 @@ Exit codes: 0 PASSED; 1 FAILED, and the files stay, with the violation and the s
 #[command(name = "soak", bin_name = "zabkeeper soak", no_binary_name = true)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct Options {
-    /// How long to begin new rounds, such as 8 or 0.25
+    /// How long to begin new rounds, such as 8, 0.25 or 15m
     #[arg(long = "hours", value_name = "H", value_parser = hours)]
     pub duration: Duration,
     /// These members run Apache ZooKeeper; with =HOME the release that is unpacked there
@@ -70,7 +72,7 @@ pub(super) struct Options {
     pub stuck_disks: bool,
     /// tickTime, from which the lengths of faults and all timeouts follow
     #[arg(long, value_name = "MS", default_value_t = 500)]
-    #[arg(value_parser = value_parser!(u32).range(100..=10_000))]
+    #[arg(value_parser = count_of::<u32>(MILLISECOND, 100..=10_000))]
     pub tick: u32,
 }
 
@@ -89,8 +91,6 @@ impl Options {
     }
 }
 
-fn hours(text: &str) -> Result<Duration, &'static str> {
-    let hours = text.parse().ok().filter(|hours: &f64| *hours > 0.0);
-    let duration = hours.and_then(|hours| Duration::try_from_secs_f64(hours * 3600.0).ok());
-    duration.ok_or("expected a number above 0, such as 8 or 0.25")
+fn hours(text: &str) -> Result<Duration, String> {
+    duration::parse_in(text, HOUR, MICROSECOND..=36_500 * DAY)
 }

@@ -14,7 +14,7 @@ use super::jaas::{LoginConfiguration, LoginModule, expand};
 use super::{ClientLogin, SaslError, ServerLogin, gssapi};
 use crate::common::config::{Password, SaslSettings, SystemProperties};
 use crate::common::os::user::name_and_home;
-use crate::common::text::text_file::{self, Cause, Encoding};
+use crate::common::text::text_file::{self, Cause};
 
 /// The longest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -52,13 +52,8 @@ pub fn read_configuration(
 
 fn read_file(path: &Path) -> Result<String, Cause> {
     let bytes = text_file::read_bytes(path, FILE_BYTES_MAX).map_err(|error| error.cause)?;
-    Ok(match Encoding::of(&bytes) {
-        Encoding::Utf16 { .. } => text_file::decode(&bytes)?,
-        // Compat: wrong UTF-8 becomes U+FFFD, also in a password that Java's side has as well.
-        Encoding::Unmarked | Encoding::Utf8 => {
-            text_file::decode_lenient(String::from_utf8_lossy(&bytes).as_bytes())?
-        }
-    })
+    // Compat: wrong UTF-8 becomes U+FFFD, also in a password that Java's side has as well.
+    Ok(text_file::decode_lenient(&bytes)?)
 }
 
 /// A system property, as given, or as the Java machine would set it.

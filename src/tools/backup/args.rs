@@ -8,10 +8,11 @@ use jiff::{Timestamp, civil};
 
 use super::manifest::parse_zxid;
 use crate::ToolError;
+use crate::common::config::Configuration;
 use crate::common::config::client_options::TlsArgs;
-use crate::common::config::{self, Configuration};
 use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
+use crate::common::text::duration;
 use crate::common::time_zone;
 use crate::connection::{ConnectionArgs, Servers};
 use crate::java_flags::system_properties;
@@ -184,7 +185,7 @@ pub(super) struct ShipArgs {
     pub(super) server: Option<HostPort>,
     /// How long a single run waits for the server to answer, to have a leader, and to log what it has
     /// served.
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = timeout)]
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::connection::timeout)]
     pub(super) timeout: Duration,
     #[command(flatten)]
     pub(super) tls: TlsArgs,
@@ -257,12 +258,6 @@ pub(super) fn read_configuration(file: &str) -> Result<Configuration, ToolError>
         .map_err(|error| ToolError::new(error.exit_code(), error))
 }
 
-fn timeout(text: &str) -> Result<Duration, String> {
-    let is_usable = |time: &Duration| !time.is_zero() && time.as_secs() <= 86_400;
-    let time = text.parse().map(Duration::from_secs).or_else(|_| parse_duration(text))?;
-    Some(time).filter(is_usable).ok_or_else(|| "expected a time from 1ms to 1d".to_owned())
-}
-
 fn zxid(text: &str) -> Result<Zxid, String> {
     parse_zxid(text).ok_or_else(|| "not a hexadecimal zxid".to_owned())
 }
@@ -273,7 +268,7 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
     if text.trim_end().ends_with('M') {
         return Err("write m for minutes, and months as days, such as 180d".to_owned());
     }
-    config::parse_duration(text)
+    duration::parse(text)
 }
 
 /// Milliseconds since 1970.

@@ -25,8 +25,8 @@ use super::notices::{Notice, Notices};
 use super::report::{Format, Report, Stream};
 use super::terminal::Terminal;
 use super::zoo_keeper::{Session, ZooKeeper};
-use crate::common::config::parse_duration;
 use crate::common::os::exit_code::ExitCode;
+use crate::common::text::duration;
 use crate::common::text::java_number::{decode_int, parse_int};
 use crate::connection::{Connector, ignored_part};
 use crate::output::Output;
@@ -171,7 +171,7 @@ impl<'v> Shell<'v> {
         let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
         let timeout_ms = match &options.timeout {
             Some(text) => parse_int(text)
-                .or_else(|| parse_duration(text).ok().map(millis))
+                .or_else(|| duration::parse(text).ok().map(millis))
                 .ok_or_else(|| Failure::number(text))?,
             None => millis(config.connector.timeout.unwrap_or(SESSION_TIMEOUT)),
         };

@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::table::{complain, plain, plain_json, rows, table};
 use crate::ToolError;
 use crate::admin_client::{Method, with_query};
-use crate::common::config::{parse_bytes, parse_duration};
+use crate::common::config::parse_bytes;
+use crate::common::text::duration;
 use crate::members::{AdminOptions, HOSTS_HELP, Hosts, Members};
 use crate::output::Output;
 
@@ -140,7 +141,7 @@ fn selectors(limits: &[Value]) -> BTreeSet<&str> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    Some(parse_duration(text)?)
+    Some(duration::parse(text)?)
         .filter(|it| !it.is_zero())
         .ok_or("expected a time above 0".to_owned())
 }

@@ -13,13 +13,11 @@ use crate::support::{TIMEOUT, wait_until};
 
 type Form = (&'static str, fn(&str) -> Vec<u8>);
 
-const FORMS: [Form; 13] = [
+const FORMS: [Form; 11] = [
     ("clean", |text| text.into()),
     ("BOM", |text| format!("\u{feff}{text}").into()),
     ("UTF-16 LE", |text| utf_16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
     ("UTF-16 BE", |text| utf_16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
-    ("UTF-16 LE without BOM", |text| utf_16(text, u16::to_le_bytes)),
-    ("UTF-16 BE without BOM", |text| utf_16(text, u16::to_be_bytes)),
     ("CRLF", |text| text.replace('\n', "\r\n").into()),
     ("CR", |text| text.replace('\n', "\r").into()),
     ("leading blanks", |text| each_line(text, " \t", "\n").into()),

@@ -18,7 +18,7 @@ use super::settings::Notes;
 use super::spelling::suggest_key;
 use crate::common::text::java_number::trim;
 use crate::common::text::properties::{Entry, escape_value};
-use crate::common::text::text_file::Encoding;
+use crate::common::text::text_file::has_bom;
 
 const VERSION_DIR: &str = "version-2";
 
@@ -62,9 +62,9 @@ impl DataDirectories<'_> {
             notes.push((Level::Warn, format!("{}:{}: {key}: {text}", self.path, entry.line)));
         };
         let written = trim(&entry.value);
-        let (in_java, meant) = match Encoding::of(self.bytes) {
-            Encoding::Unmarked => (written.to_owned(), as_utf_8(written)),
-            _ => (written.bytes().map(char::from).collect(), None),
+        let (in_java, meant) = match has_bom(self.bytes) {
+            false => (written.to_owned(), as_utf_8(written)),
+            true => (written.bytes().map(char::from).collect(), None),
         };
         let mut name = meant.unwrap_or_else(|| written.to_owned());
         if name != in_java && self.is_used(&in_java) {

@@ -87,7 +87,7 @@ pub use session_settings::SessionSettings;
 pub use storage_settings::{SnapshotCompression, StorageSettings};
 pub use system_properties::SystemProperties;
 pub use tls_settings::{ClientAuth, ClientTlsSettings, TlsSettings, TlsSide};
-pub use units::{parse_bytes, parse_duration};
+pub use units::parse_bytes;
 
 #[cfg(test)]
 mod tests;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::error::ConfigError;
 use super::settings::{Checked, FileSetting};
 use super::shown_value::ShownValue;
+use crate::common::text::duration;
 use crate::common::text::java_number::parse_int;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -29,12 +30,8 @@ impl PurgeInterval {
     /// Reads `24`, `30m` and the like, with the unit in either case.
     #[must_use]
     pub fn from_text(text: &str) -> Option<PurgeInterval> {
-        let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-        let unit_ms = match &text[number.len()..] {
-            "" => HOUR_MS,
-            suffix => UNITS.iter().find(|(unit, _)| suffix.eq_ignore_ascii_case(unit))?.1,
-        };
-        Some(PurgeInterval { ms: i64::from(parse_int(number.trim_end())?) * unit_ms })
+        let hours = parse_int(text.trim_end()).map(|hours| i64::from(hours) * HOUR_MS);
+        Some(PurgeInterval { ms: hours.or_else(|| duration::signed_ms(text))? })
     }
 }
 
@@ -77,6 +74,7 @@ mod tests {
             ("30d", Some(2_592_000_000), "720"),
             ("90m", Some(5_400_000), "90m"),
             ("30 M", Some(1_800_000), "30m"),
+            ("1.5h", Some(5_400_000), "90m"),
             ("61s", Some(61_000), "61s"),
             ("5MS", Some(5), "5ms"),
             ("0", None, "0"),
@@ -86,7 +84,7 @@ mod tests {
             assert_eq!(interval.duration(), ms.map(Duration::from_millis), "{text}");
             assert_eq!(interval.to_string(), shown);
         }
-        for text in ["", "h", "1w", "1.5h", "1h30m", "1min", "1ä", "2147483648"] {
+        for text in ["", "h", "1w", "1.5", "1ä", "2147483648"] {
             assert_eq!(PurgeInterval::from_text(text), None, "{text}");
         }
     }

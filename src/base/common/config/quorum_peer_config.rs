@@ -31,7 +31,7 @@ use super::settings::{FileSetting, Reader};
 use super::system_properties::SystemProperties;
 use crate::common::text::java_number::{parse_boolean, parse_long, trim};
 use crate::common::text::properties::{self, Entry};
-use crate::common::text::text_file::{self, DecodeError, Encoding};
+use crate::common::text::text_file::{self, DecodeError};
 use crate::proto::{ServerId, Zxid};
 
 /// A checked configuration.
@@ -710,8 +710,7 @@ fn by_key(entries: &[Entry]) -> Keys {
 
 /// The file for those who show it, and must find its secrets: never UTF-16.
 fn readable(bytes: &[u8]) -> Vec<u8> {
-    let is_marked = Encoding::of(bytes) != Encoding::Unmarked;
-    let text = text_file::decode_lenient(bytes).ok().filter(|_| is_marked);
+    let text = text_file::decode_lenient(bytes).ok().filter(|_| text_file::has_bom(bytes));
     text.map_or_else(|| bytes.to_vec(), String::into_bytes)
 }
 

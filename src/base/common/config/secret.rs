@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::error::ConfigError;
 use super::host_environment::HostEnvironment;
-use crate::common::text::text_file::{self, Encoding};
+use crate::common::text::text_file::{self, DecodeError};
 
 /// Shown in place of a value that may be a secret.
 pub const HIDDEN: &str = "(hidden)";
@@ -53,9 +53,14 @@ impl Secret {
         let bytes = environment.read_file(Path::new(path));
         let bytes = bytes.map_err(|error| refused(error.to_string()))?;
         let bytes = bytes.ok_or_else(|| refused("no such file".to_owned()))?;
-        // Random bytes may look like UTF-16, but not like ASCII in it. They count as they are.
-        let is_utf_16 = matches!(Encoding::of(&bytes), Encoding::Utf16 { .. });
-        let text = text_file::decode(&bytes).ok().filter(|text| !is_utf_16 || text.is_ascii());
+        // Counted as bytes, it would silently differ from the same secret on another member.
+        let zeros = bytes.iter().filter(|byte| **byte == 0).count();
+        if zeros > 0 && zeros == bytes.len() / 2 && !text_file::has_bom(&bytes) {
+            return Err(refused(DecodeError::Nul(1).to_string()));
+        }
+        // Random bytes may begin like UTF-16, but are not ASCII in it. They count as they are.
+        let text = text_file::decode(&bytes).ok();
+        let text = text.filter(|text| text.is_ascii() || str::from_utf8(&bytes).is_ok());
         let secret = text.as_ref().map_or(bytes.as_slice(), String::as_bytes).trim_ascii();
         if secret.len() < SECRET_BYTES_MIN {
             return Err(refused(format!("less than {SECRET_BYTES_MIN} bytes")));

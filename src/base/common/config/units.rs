@@ -1,51 +1,31 @@
 //! Durations and sizes with units, for the options that Java does not have.
 
-use std::time::Duration;
-
 use super::settings::{Checked, Reader};
+use crate::common::text::duration;
 use crate::common::text::java_number::{decode_long, parse_long};
 
 /// What a duration looks like, for messages.
-pub(super) const DURATION: &str =
-    "a whole number of milliseconds, or one with the unit ms, s, m or h";
+pub(super) const DURATION: &str = "a whole number of milliseconds, or a time such as 1.5s or 2m";
 /// What a size looks like, for messages.
 pub(super) const SIZE: &str = "a whole number of bytes, or one with the unit KB, MB, GB or TB";
 
 /// Reads `1500`, `10s` and the like.
 pub(super) fn parse_ms(text: &str) -> Option<i64> {
-    scaled(text, |unit| match unit {
-        "" | "ms" => Some(1),
-        "s" => Some(1000),
-        "m" | "min" => Some(60_000),
-        "h" => Some(3_600_000),
-        "d" => Some(86_400_000),
-        _ => None,
-    })
-}
-
-/// Reads a duration of a command line, which needs its unit.
-pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let ms = parse_ms(text).filter(|_| text.trim_end().ends_with(char::is_alphabetic));
-    let duration = ms.and_then(|ms| ms.try_into().ok()).map(Duration::from_millis);
-    duration.ok_or_else(|| "expected a number and ms, s, m, h or d, such as 12h".to_owned())
+    parse_long(text.trim()).or_else(|| duration::signed_ms(text))
 }
 
 /// Reads `4096`, `10MB` and the like. The units are powers of 1024, as in logback.
 pub fn parse_bytes(text: &str) -> Option<i64> {
-    scaled(text, |unit| match unit {
-        "" | "b" => Some(1),
-        "k" | "kb" | "ki" | "kib" => Some(1 << 10),
-        "m" | "mb" | "mi" | "mib" => Some(1 << 20),
-        "g" | "gb" | "gi" | "gib" => Some(1 << 30),
-        "t" | "tb" | "ti" | "tib" => Some(1 << 40),
-        _ => None,
-    })
-}
-
-fn scaled(text: &str, factor_of: fn(&str) -> Option<i64>) -> Option<i64> {
     let text = text.trim();
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let factor = factor_of(&text[number.len()..].to_ascii_lowercase())?;
+    let factor = match text[number.len()..].to_ascii_lowercase().as_str() {
+        "" | "b" => 1,
+        "k" | "kb" | "ki" | "kib" => 1 << 10,
+        "m" | "mb" | "mi" | "mib" => 1 << 20,
+        "g" | "gb" | "gi" | "gib" => 1 << 30,
+        "t" | "tb" | "ti" | "tib" => 1 << 40,
+        _ => return None,
+    };
     parse_long(number.trim_end())?.checked_mul(factor)
 }
 
@@ -70,10 +50,10 @@ mod tests {
 
     #[test]
     fn a_unit_may_have_any_case_and_a_blank_before_it() {
-        let durations = ["7", "7ms", "10 S", "2m", "-1"].map(parse_ms);
-        assert_eq!(durations, [7, 7, 10_000, 120_000, -1].map(Some));
+        let durations = ["7", "7ms", "10 S", "2m", "-1", "1.5s"].map(parse_ms);
+        assert_eq!(durations, [7, 7, 10_000, 120_000, -1, 1500].map(Some));
         assert_eq!(["7", "2k", "1 GiB"].map(parse_bytes), [7, 2048, 1 << 30].map(Some));
-        for text in ["", "s", "1.5m", "1w", "1m30s", "1ä", "9223372036854775807m"] {
+        for text in ["", "s", "1.5", "1w", "0.5ms", "1ä", "9223372036854775807m"] {
             assert_eq!((parse_ms(text), parse_bytes(text)), (None, None), "{text}");
         }
     }

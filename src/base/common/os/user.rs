@@ -1,5 +1,8 @@
 //! The user of the process.
 
+use std::sync::LazyLock;
+
+use nix::unistd::{User, getuid};
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 
@@ -7,13 +10,9 @@ use rustix::thread::{set_thread_gid, set_thread_groups, set_thread_uid};
 /// `user.home`. A service manager may set neither `USER` nor `HOME`.
 #[must_use]
 pub fn name_and_home() -> Option<(String, String)> {
-    let id = rustix::process::getuid().as_raw().to_string();
-    let users = std::fs::read_to_string("/etc/passwd").ok()?;
-    users.lines().find_map(|line| {
-        let fields: Vec<&str> = line.split(':').collect();
-        let [name, _, user, _, _, home, ..] = fields.as_slice() else { return None };
-        (*user == id).then(|| ((*name).to_owned(), (*home).to_owned()))
-    })
+    // Asked once, as by the JVM: the answer may come from a directory on the network.
+    static USER: LazyLock<Option<User>> = LazyLock::new(|| User::from_uid(getuid()).ok()?);
+    USER.as_ref().map(|user| (user.name.clone(), user.dir.to_string_lossy().into_owned()))
 }
 
 /// Gives the calling thread and its later children to a user, for good. The other threads stay root's.

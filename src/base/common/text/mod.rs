@@ -1,5 +1,6 @@
 //! Text files that people write, and values in Java's syntax.
 
+pub mod duration;
 pub mod java_number;
 pub mod json;
 pub mod krb5_conf;

@@ -1,15 +1,16 @@
 //! The syntax of property files (Java: `java.util.Properties.load` of an `InputStream`), and changes
 //! of such files that leave everything else in them as it was.
 //!
-//! Bytes are ISO-8859-1. Unlike Java we also read what [`text_file`] recognises: UTF-8 with a BOM,
-//! and UTF-16.
+//! Bytes are ISO-8859-1. Unlike Java we obey a BOM of UTF-8 or UTF-16.
 //!
 //! We do not use the `java-properties` crate: it refuses escaped surrogate pairs (`\u`), treats
 //! comments after a continued empty line differently, and needs two regular expressions.
 
 use std::collections::BTreeMap;
 
-use super::text_file::{self, DecodeError, Encoding, UTF8_BOM};
+use encoding_rs::{Encoding, UTF_8, UTF_16BE};
+
+use super::text_file::{self, DecodeError, UTF8_BOM};
 
 /// A file that is no properties file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -17,7 +18,7 @@ pub enum SyntaxError {
     /// A `\u` escape without four hexadecimal digits, in this line. The first sentence is Java's.
     #[error("Malformed \\uxxxx encoding. In line {0}, write a backslash as \\\\")]
     MalformedEscape(usize),
-    /// Invalid UTF-16.
+    /// It is not what its BOM says, or UTF-16 without one.
     #[error(transparent)]
     Decode(#[from] DecodeError),
 }
@@ -39,11 +40,16 @@ pub struct Entry {
 
 /// Returns the entries in the order of the file, also those that a later one replaces.
 pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, SyntaxError> {
-    match Encoding::of(bytes) {
-        Encoding::Unmarked => parse(bytes, latin_1),
-        Encoding::Utf8 | Encoding::Utf16 { .. } => {
-            parse(text_file::decode_lenient(bytes)?.as_bytes(), utf_8)
-        }
+    if !text_file::has_bom(bytes) {
+        text_file::check_start(bytes)?;
+        return parse(bytes, latin_1);
+    }
+    let entries = parse(text_file::decode_lenient(bytes)?.as_bytes(), utf_8)?;
+    // Only comments may be in another encoding. A damaged value could name another directory.
+    let is_damaged = |entry: &&Entry| entry.value.contains(char::REPLACEMENT_CHARACTER);
+    match entries.iter().find(is_damaged) {
+        Some(entry) if UTF_8.decode(bytes).2 => Err(DecodeError::NotUtf8(entry.line).into()),
+        _ => Ok(entries),
     }
 }
 
@@ -60,15 +66,15 @@ pub fn replace(
     lines: &str,
 ) -> Result<Vec<u8>, SyntaxError> {
     entries(bytes)?; // Its errors know their line.
-    let Encoding::Utf16 { is_big_endian } = Encoding::of(bytes) else {
+    let Some((utf_16, _)) = Encoding::for_bom(bytes).filter(|(it, _)| *it != UTF_8) else {
         let end = line_end(bytes);
         let mut new = without(bytes, is_dropped, end);
         new.extend_from_slice(lines.replace('\n', end).as_bytes());
         return Ok(new);
     };
-    let text = text_file::from_utf16(bytes, is_big_endian)?;
+    let (text, _) = utf_16.decode_without_bom_handling(bytes);
     let new = utf_8(&replace(text.as_bytes(), is_dropped, lines)?);
-    let bytes_of = if is_big_endian { u16::to_be_bytes } else { u16::to_le_bytes };
+    let bytes_of = if utf_16 == UTF_16BE { u16::to_be_bytes } else { u16::to_le_bytes };
     Ok(new.encode_utf16().flat_map(bytes_of).collect())
 }
 
@@ -381,10 +387,10 @@ mod tests {
             |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
             |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         ];
-        for encode in encodings {
-            for (bom, end) in
-                ["", "\u{feff}"].map(|b| ["\n", "\r\n", "\r"].map(|e| (b, e))).concat()
-            {
+        for (encode, bom) in
+            encodings.map(|it| (it, "\u{feff}")).into_iter().chain([(encodings[0], "")])
+        {
+            for end in ["\n", "\r\n", "\r"] {
                 let file = |text: &str| encode(&format!("{bom}{}", text.replace('\n', end)));
                 let new = replace(&file("a=1\n# für €\nb=\\\\é"), |key| key == "a", "c=3\n");
                 assert_eq!(new, Ok(file("# für €\nb=\\\\é\nc=3\n")), "{bom:?} {end:?}");

@@ -5,14 +5,19 @@ use std::path::Path;
 
 /// Quotes a path as one shell argument.
 pub fn quote(path: &Path) -> String {
-    let Some(text) = path.to_str().map(str::to_owned) else {
+    path.to_str().map(quote_text).unwrap_or_else(|| {
         let bytes = path.as_os_str().as_bytes().iter();
         let escaped: String = bytes.map(|byte| format!("\\{byte:03o}")).collect();
-        return format!("\"$(printf '{escaped}')\"");
-    };
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:,@%=".contains(c);
-    match !text.is_empty() && text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
+        format!("\"$(printf '{escaped}')\"")
+    })
+}
+
+/// Quotes a text as one shell argument. Lists of servers and `KEY=VALUE` need no quotes there.
+pub fn quote_text(text: &str) -> String {
+    let quoter = shlex::Quoter::new().allow_nul(true);
+    let plain = text.replace([',', '=', '%'], "_");
+    match quoter.quote(&plain) {
+        Ok(quoted) if quoted == plain => text.to_owned(),
+        _ => quoter.quote(text).unwrap_or_default().into_owned(),
     }
 }

@@ -1,18 +1,19 @@
 //! The one reader of text files that people write: configurations, `myid`, JAAS, PEM, passwords,
 //! commands for the shell. Java has no counterpart; it takes a byte order mark (BOM) as text.
 //!
-//! Editors and Windows shells save the same text in many ways. Here they all give the same string:
-//! UTF-8 or UTF-16 in either byte order, with or without a BOM, with LF, CRLF or CR. Blanks and
-//! empty lines stay, so line numbers hold; what they mean is up to the format.
+//! Text is UTF-8, unless a BOM says UTF-16, and its lines end with LF, CRLF or CR. Blanks and empty
+//! lines stay, so line numbers hold; what they mean is up to the format.
 //!
 //! [`read`] does it all. [`read_bytes`] and [`decode`] are its two halves, for callers that compare
 //! the bytes or may meet a binary file.
 
+use std::char::REPLACEMENT_CHARACTER;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use encoding_rs::{Encoding, UTF_8};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 /// The size up to which [`read`] takes a file.
@@ -21,7 +22,7 @@ pub const BYTES_MAX: u64 = 16 << 20;
 /// How long a pipe or a terminal may stay silent. A named pipe may never get a writer.
 const PIPE_TIMEOUT_SECS: i64 = 30;
 
-const BOM: char = '\u{feff}';
+pub(super) const BOM: char = '\u{feff}';
 pub(super) const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
 /// A file that could not be read as text. Shown as `PATH: CAUSE`, without any of its content.
@@ -76,9 +77,18 @@ pub enum DecodeError {
     /// Half a character.
     #[error("the file is UTF-16, but line {0} is not valid UTF-16. Save the file as UTF-8")]
     NotUtf16(usize),
-    /// A binary file, UTF-32, or UTF-16 that was appended to another encoding.
-    #[error("line {0} has a NUL byte: the file is binary, or partly UTF-16. Save it as UTF-8")]
+    /// A binary file, UTF-32, or UTF-16 that no BOM announces.
+    #[error(
+        "line {0} has a NUL byte: the file is binary, or partly UTF-16, or UTF-16 without a byte \
+         order mark. Save it as UTF-8"
+    )]
     Nul(usize),
+}
+
+impl DecodeError {
+    pub(super) fn malformed(encoding: &Encoding, line: usize) -> Self {
+        if encoding == UTF_8 { Self::NotUtf8(line) } else { Self::NotUtf16(line) }
+    }
 }
 
 /// Reads a file of at most [`BYTES_MAX`] and decodes it as [`decode`] does.
@@ -97,57 +107,38 @@ pub fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, TextFileError>
         .map_err(|cause| TextFileError { path: path.to_owned(), cause })
 }
 
-/// The text of UTF-8 or UTF-16, without BOMs, with `\n` for every line end.
+/// The text without BOMs, with `\n` for every line end.
 pub fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
-    let text = match Encoding::of(bytes) {
-        Encoding::Utf16 { is_big_endian } => from_utf16(bytes, is_big_endian)?,
-        Encoding::Unmarked | Encoding::Utf8 => match std::str::from_utf8(bytes) {
-            Ok(text) => text.to_owned(),
-            Err(error) => {
-                let valid = String::from_utf8_lossy(bytes.split_at(error.valid_up_to()).0);
-                return Err(DecodeError::NotUtf8(line_after(&valid)));
-            }
-        },
-    };
-    match text.split_once('\0') {
-        Some((before, _)) => Err(DecodeError::Nul(line_after(before))),
-        None => Ok(normalize(&text)),
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    if is_malformed {
+        return Err(DecodeError::malformed(encoding, line_of(REPLACEMENT_CHARACTER, &text)));
+    }
+    if text.contains('\0') {
+        return Err(DecodeError::Nul(line_of('\0', &text)));
+    }
+    Ok(normalize(&text))
+}
+
+/// As [`decode`], but as in Java's readers, wrong UTF-8 becomes U+FFFD, and NUL is let through. For
+/// formats whose syntax is ASCII and whose comments may be anything, such as PEM.
+pub fn decode_lenient(bytes: &[u8]) -> Result<String, DecodeError> {
+    check_start(bytes)?;
+    match UTF_8.decode(bytes) {
+        (text, encoding, _) if encoding == UTF_8 => Ok(normalize(&text)),
+        _ => decode(bytes),
     }
 }
 
-/// As [`decode`], but bytes that are not UTF-8 count as ISO-8859-1, and NUL is let through. For
-/// formats whose syntax is ASCII and whose comments may be anything, such as PEM.
-pub fn decode_lenient(bytes: &[u8]) -> Result<String, DecodeError> {
-    Ok(normalize(&match Encoding::of(bytes) {
-        Encoding::Utf16 { is_big_endian } => from_utf16(bytes, is_big_endian)?,
-        Encoding::Unmarked | Encoding::Utf8 => from_utf8_or_latin_1(bytes),
-    }))
+/// Whether the bytes begin with a BOM.
+pub fn has_bom(bytes: &[u8]) -> bool {
+    Encoding::for_bom(bytes).is_some()
 }
 
-/// What the first bytes of a file tell about its encoding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encoding {
-    /// Nothing: ASCII, UTF-8 or ISO-8859-1.
-    Unmarked,
-    /// UTF-8 with a BOM.
-    Utf8,
-    /// UTF-16, with or without a BOM.
-    Utf16 {
-        /// Whether the high byte comes first.
-        is_big_endian: bool,
-    },
-}
-
-impl Encoding {
-    /// Looks at the first three bytes. All our formats begin with an ASCII character, whose other
-    /// byte in UTF-16 is zero.
-    pub fn of(bytes: &[u8]) -> Self {
-        match bytes {
-            [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => Self::Utf16 { is_big_endian: false },
-            [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => Self::Utf16 { is_big_endian: true },
-            _ if bytes.starts_with(UTF8_BOM) => Self::Utf8,
-            _ => Self::Unmarked,
-        }
+/// Refuses UTF-16 without a BOM for readers that let NUL through, and would find no setting in it.
+pub(super) fn check_start(bytes: &[u8]) -> Result<(), DecodeError> {
+    match bytes {
+        [1..=0x7f, 0, ..] | [0, 1..=0x7f, ..] => Err(DecodeError::Nul(1)),
+        _ => Ok(()),
     }
 }
 
@@ -172,44 +163,15 @@ fn read_to_end(file: &File, bytes_max: u64) -> Result<Vec<u8>, Cause> {
     }
 }
 
-/// The text as it is, with its BOM and line ends.
-pub(super) fn from_utf16(bytes: &[u8], is_big_endian: bool) -> Result<String, DecodeError> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let unit = if is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
-    let mut text = String::with_capacity(pairs.len());
-    for character in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        match character {
-            Ok('\0') => return Err(DecodeError::Nul(line_after(&text))),
-            Ok(character) => text.push(character),
-            Err(_) => return Err(DecodeError::NotUtf16(line_after(&text))),
-        }
-    }
-    // Tools that know only bytes add a line end of one byte.
-    if matches!(rest, [] | [b'\n']) {
-        Ok(text)
-    } else {
-        Err(DecodeError::NotUtf16(line_after(&text)))
-    }
-}
-
-fn from_utf8_or_latin_1(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(char::from));
-    }
-    text
-}
-
 /// Unifies the line ends, and drops a BOM at the start of any line: files get concatenated.
 fn normalize(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     text.split_inclusive('\n').map(|line| line.trim_start_matches(BOM)).collect()
 }
 
-/// The number of the line in which the character after `text` stands.
-fn line_after(text: &str) -> usize {
-    normalize(text).matches('\n').count() + 1
+/// The number of the first line that has this character.
+fn line_of(character: char, text: &str) -> usize {
+    normalize(text.split(character).next().unwrap_or_default()).matches('\n').count() + 1
 }
 
 #[cfg(test)]
@@ -218,6 +180,7 @@ mod tests {
     use rustix::fs::{CWD, Mode, mkfifoat};
 
     use super::*;
+    use crate::common::text::properties;
 
     fn utf16(text: &str, bytes_of: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(bytes_of).collect()
@@ -226,32 +189,41 @@ mod tests {
     #[test]
     fn every_encoding_and_line_end_gives_the_same_text() {
         let clean = "a = é😀 \n\nb\n";
-        for bom in ["", "\u{feff}"] {
-            for end in ["\n", "\r\n", "\r"] {
-                let text = format!("{bom}{}", clean.replace('\n', end));
-                let wide = [utf16(&text, u16::to_le_bytes), utf16(&text, u16::to_be_bytes)];
-                for bytes in wide.iter().chain([&text.into_bytes()]) {
-                    assert_eq!(decode(bytes).as_deref(), Ok(clean), "{bytes:?}");
-                    assert_eq!(decode_lenient(bytes).as_deref(), Ok(clean), "{bytes:?}");
-                }
+        for end in ["\n", "\r\n", "\r"] {
+            let text = clean.replace('\n', end);
+            let marked = format!("{BOM}{text}");
+            let wide = [utf16(&marked, u16::to_le_bytes), utf16(&marked, u16::to_be_bytes)];
+            for bytes in wide.iter().chain(&[text.into_bytes(), marked.into_bytes()]) {
+                assert_eq!(decode(bytes).as_deref(), Ok(clean), "{bytes:?}");
+                assert_eq!(decode_lenient(bytes).as_deref(), Ok(clean), "{bytes:?}");
             }
         }
     }
 
     #[test]
+    fn utf_16_without_a_bom_is_refused_by_every_reader() {
+        for bytes in [u16::to_le_bytes, u16::to_be_bytes].map(|order| utf16("a=b\n", order)) {
+            assert_eq!(decode(&bytes), Err(DecodeError::Nul(1)));
+            assert_eq!(decode_lenient(&bytes), Err(DecodeError::Nul(1)));
+            assert_eq!(properties::load(&bytes), Err(DecodeError::Nul(1).into()));
+        }
+    }
+
+    #[test]
     fn only_a_bom_makes_a_properties_file_utf_8() {
-        let value = |text: &str| {
-            crate::common::text::properties::load(text.as_bytes()).unwrap()["b"].clone()
-        };
+        let value = |text: &str| properties::load(text.as_bytes()).unwrap()["b"].clone();
         assert_eq!(value("b=é"), "Ã©");
         assert_eq!(value("\u{feff}b=é"), "é");
         assert_eq!(value("a\n\u{feff}b=c"), "c");
+        assert_eq!(properties::load(b"\xef\xbb\xbf# \xd6\xd0\nb=c").unwrap()["b"], "c");
+        let mixed = properties::load(b"\xef\xbb\xbf\nb=caf\xe9");
+        assert_eq!(mixed, Err(DecodeError::NotUtf8(2).into()));
     }
 
     #[test]
     fn what_is_no_text_is_named_with_its_line() {
         assert_eq!(decode(b"a\r\nb\rcaf\xe9"), Err(DecodeError::NotUtf8(3)));
-        assert_eq!(decode_lenient(b"caf\xe9").unwrap(), "café");
+        assert_eq!(decode_lenient(b"caf\xe9").unwrap(), "caf\u{fffd}");
         assert_eq!(decode(b"ab\nc\0d\0"), Err(DecodeError::Nul(2)));
         assert_eq!(decode(b"\xff\xfea\0\n\0b"), Err(DecodeError::NotUtf16(2)));
         assert_eq!(decode(b"\xff\xfe\0\0a\0\0\0"), Err(DecodeError::Nul(1)));

@@ -17,7 +17,7 @@ use crate::compare::story::{Programs, Run, Side, Story, claim_ensemble, play};
 use crate::ensemble::Ensemble;
 
 /// The default deadline of a step.
-pub(super) const TIMEOUT_S: u64 = 60;
+pub(super) const TIMEOUT_S: f64 = 60.0;
 
 /// An error that is found before any server starts. Its exit code is 2.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +47,7 @@ impl<'a> Playing<'a> {
     ) -> Result<Playing<'a>> {
         let _ = file_limit::raise(); // The present limit is enough for all but the largest partitions.
         Ok(Playing {
-            timeout: Duration::from_secs(TIMEOUT_S),
+            timeout: Duration::from_secs_f64(TIMEOUT_S),
             keep: None,
             shows_steps: false,
             story,
@@ -104,5 +104,5 @@ pub(super) fn implementation(spec: &ServerSpec) -> Result<Implementation> {
 
 /// As one argument of a shell.
 pub(super) fn quoted(argument: &impl Display) -> String {
-    shell::quote(argument.to_string().as_ref())
+    shell::quote_text(&argument.to_string())
 }

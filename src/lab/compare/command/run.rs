@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::common::text::shell::quote_text;
 use crate::compare::launch::flavor::{Flavor, PLAIN, RANDOM};
 use crate::compare::launch::side::SideInfo;
 use crate::compare::launch::side_spec::{ServerSpec, SideSpec, side_info};
@@ -332,11 +333,11 @@ impl Shared<'_> {
     fn replay(&self, work: &Work, script: &Script) -> String {
         let steps: Vec<String> = script.steps.iter().map(ToString::to_string).collect();
         format!(
-            "zabkeeper compare --left {} --right {} --flavor {} --show --script '{}'",
+            "zabkeeper compare --left {} --right {} --flavor {} --show --script {}",
             self.bench.left,
             self.bench.right,
             work.flavor.name,
-            steps.join(" / ").replace('\'', "'\\''"),
+            quote_text(&steps.join(" / ")),
         )
     }
 

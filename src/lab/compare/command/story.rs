@@ -13,6 +13,7 @@ use super::output::{print, print_line};
 use super::playing::{Playing, TIMEOUT_S, WrongArguments, implementation, quoted};
 use super::report::write_json;
 use crate::common::os::atomic_file::write_atomically;
+use crate::common::text::duration::{HOUR, SECOND, parse_in};
 use crate::common::text::table::aligned;
 use crate::common::text::text_file;
 use crate::compare::launch::Implementation;
@@ -49,8 +50,9 @@ pub struct StoryArgs {
     #[arg(long)]
     pub allow_shell: bool,
     /// The deadline of each step, in seconds.
-    #[arg(long, value_name = "S", default_value_t = TIMEOUT_S, value_parser = clap::value_parser!(u64).range(1..=3600))]
-    pub timeout: u64,
+    #[arg(long, value_name = "S", default_value_t = TIMEOUT_S)]
+    #[arg(value_parser = |text: &str| parse_in(text, SECOND, SECOND..=HOUR).map(|it| it.as_secs_f64()))]
+    pub timeout: f64,
     /// After a difference, play again up to so often, to see whether the reference differs from itself.
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(..=20))]
     pub repeats: u8,
@@ -107,7 +109,7 @@ pub(super) fn run(args: &StoryArgs) -> Result<bool> {
             eprintln!("{}: the messages are not recorded: {NO_RELAY}", story.name);
         }
         let mut playing = Playing::new(story, &left, has_relay)?;
-        playing.timeout = Duration::from_secs(args.timeout);
+        playing.timeout = Duration::from_secs_f64(args.timeout);
         playing.keep = args.keep.as_ref().map(|dir| dir.join(format!("story-{number}")));
         playing.shows_steps = true;
         if args.record {

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
+use crate::common::text::duration;
+
 /// The time from one round of a repeated fault to the next.
 pub const PERIOD: Duration = Duration::from_secs(15);
 const TIME_MAX: Duration = Duration::from_secs(600);
@@ -238,8 +240,7 @@ fn value<T: ValueEnum>(text: &str) -> Result<T, String> {
 }
 
 fn time(text: &str) -> Result<Duration, String> {
-    let time = if text == "0" { "0s" } else { text }.parse::<jiff::SignedDuration>().ok();
-    let time = time.and_then(|time| Duration::try_from(time).ok());
+    let time = duration::parse(if text == "0" { "0s" } else { text }).ok();
     time.filter(|time| *time <= TIME_MAX && time.subsec_nanos().is_multiple_of(1_000_000))
         .ok_or_else(|| format!("{text:?} is no time such as 300ms or 1.3s, up to {TIME_MAX:?}"))
 }

@@ -1,11 +1,14 @@
 //! One of the two compared servers: its address, and its process if this program has started it.
 
+use serde::{Deserialize, Serialize};
+
 use super::placement::{Placed, Role};
 use super::{Implementation, LaunchError, Server};
 use crate::client::Endpoint;
 
 /// A compared server, for the report.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct SideInfo {
     /// `java` or `zabkeeper`, or its name on the command line.
     pub name: String,

@@ -15,6 +15,8 @@ mod sequence;
 mod story;
 mod table;
 
+use serde::{Deserialize, Serialize};
+
 pub use fault_page::fault_page;
 pub use faults::FaultReport;
 pub use html::page;
@@ -30,7 +32,8 @@ use crate::compare::verdict::deliberate::{self, TABLE};
 use crate::compare::verdict::difference;
 
 /// A row of the report.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Row {
     /// The group: `scenario`, `random`, `data directory` or `replay`.
     pub kind: String,
@@ -55,7 +58,8 @@ pub struct Row {
 }
 
 /// What both sides did in a step of a story.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct StoryStep {
     /// The name of its [`Row`].
     pub story: String,
@@ -67,7 +71,8 @@ pub struct StoryStep {
 }
 
 /// A difference between the two sides.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Difference {
     /// The kind and the name of the [`Row`] it belongs to.
     pub kind: String,
@@ -103,7 +108,8 @@ impl Difference {
 }
 
 /// An entry in the list of deliberate differences, with the number of its occurrences.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Deliberate {
     /// The name that differences refer to.
     pub id: String,
@@ -118,7 +124,8 @@ pub struct Deliberate {
 }
 
 /// The whole report.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Report {
     /// The reference.
     pub left: SideInfo,

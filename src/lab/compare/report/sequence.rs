@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use super::escape::escape;
 use crate::compare::protocol::{Entry, Pairing, Verdict};
@@ -14,14 +14,15 @@ pub(super) const TIMING: &str = "timing";
 pub(super) const DIFFERENT: &str = "different";
 
 /// One story.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sequence {
     /// The name of its row in the report.
     name: String,
+    #[serde(rename = "messages")]
     pairs: Vec<DrawnPair>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct DrawnPair {
     step: String,
     from: u16,
@@ -31,6 +32,7 @@ struct DrawnPair {
     right: String,
     /// `same`, `timing`, `different`, or the ids of deliberate differences with blanks between them.
     verdict: String,
+    #[serde(rename = "periodic")]
     is_periodic: bool,
     /// Its place in the step on the right side. The list itself has the order of the left side.
     right_place: Option<u64>,
@@ -66,41 +68,6 @@ impl Sequence {
     pub(super) fn count(&self, verdict: &str) -> u64 {
         self.pairs.iter().filter(|pair| pair.verdict.split(' ').any(|it| it == verdict)).count()
             as u64
-    }
-
-    pub(super) fn to_json(&self) -> Value {
-        let message = |pair: &DrawnPair| {
-            json!({
-                "step": pair.step,
-                "from": pair.from,
-                "to": pair.to,
-                "left": pair.left,
-                "right": pair.right,
-                "verdict": pair.verdict,
-                "periodic": pair.is_periodic,
-                "right_place": pair.right_place,
-            })
-        };
-        json!({ "name": self.name, "messages": Vec::from_iter(self.pairs.iter().map(message)) })
-    }
-
-    pub(super) fn from_json(value: &Value) -> Option<Sequence> {
-        let pair = |value: &Value| {
-            let text = |name| Some(value.get(name)?.as_str()?.to_owned());
-            let id = |name| value.get(name)?.as_u64()?.try_into().ok();
-            Some(DrawnPair {
-                step: text("step")?,
-                from: id("from")?,
-                to: id("to")?,
-                left: text("left")?,
-                right: text("right")?,
-                verdict: text("verdict")?,
-                is_periodic: value.get("periodic")?.as_bool()?,
-                right_place: value.get("right_place").and_then(Value::as_u64),
-            })
-        };
-        let pairs = value.get("messages")?.as_array()?.iter().map(pair).collect::<Option<_>>()?;
-        Some(Sequence { name: value.get("name")?.as_str()?.to_owned(), pairs })
     }
 
     fn html(&self, sides: [&str; 2], is_open: bool) -> String {
