@@ -269,7 +269,7 @@ pub(super) fn taken(listeners: &[Listener], own: &OwnServer<'_>) -> Vec<Finding>
 
 #[cfg(test)]
 mod tests {
-    use std::net::{TcpListener, TcpStream};
+    use std::net::{Shutdown, TcpListener, TcpStream};
 
     use super::super::finding::Severity;
     use super::*;
@@ -336,12 +336,19 @@ mod tests {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let client = TcpStream::connect(server.local_addr().unwrap()).unwrap();
         let (accepted, address) = server.accept().unwrap();
+        client.shutdown(Shutdown::Both).unwrap();
+        assert_eq!(accepted.peek(&mut [0]).unwrap(), 0);
         drop(client);
-        drop(accepted);
         let listener = Listener::new("clientPort".to_owned(), address);
-        let found = own.ports_of_others(std::slice::from_ref(&listener));
-        assert!(found.len() == 1 && found[0].is_free_soon, "{found:?}");
-        assert_eq!(taken(&[listener], &own)[0].severity, Severity::Warning);
+        loop {
+            let found = taken(std::slice::from_ref(&listener), &own);
+            let others = own.ports_of_others(std::slice::from_ref(&listener));
+            assert_eq!((found.len(), others.len()), (1, 1));
+            if found[0].severity == Severity::Warning && others[0].is_free_soon {
+                break;
+            }
+            assert!(std::time::Instant::now() < deadline, "{found:?} {others:?}");
+        }
         // An address for documentation, which no machine has.
         let address = "192.0.2.1:7777".parse().unwrap();
         let listener = Listener::new("server.1".to_owned(), address);

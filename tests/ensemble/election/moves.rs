@@ -168,6 +168,7 @@ fn voters_that_only_another_configuration_names_are_asked_about_it() {
     let three = raw::connect(network, 2);
     let address = format!("{}:{ELECTION_PORT}", network.host(3));
     raw::write(&three, &raw::hello(raw::V1, 3, &address));
+    assert_eq!(raw::read_notification(&three).1[0], 2, "the election has begun");
     let report = || raw::notification(1, [4, 0, 1, 5], &format!("{config}version=500000007"));
     raw::write(&three, &report());
 
