@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::failover::avoided::{Avoided, Unreached};
 use crate::failover::election::{QuickElection, is_from_winner};
 use crate::failover::yielding::Yielding;
-use crate::guards::election::{self as guards, EMPTY_VOTER_ASK_MS};
+use crate::guards::election::{self as guards, Asking, EMPTY_VOTER_ASK_MS};
 use crate::guards::known_histories::VoterHistory;
 use crate::guards::worse_votes::WorseVotes;
 use crate::proto::{ServerId, Zxid};
@@ -54,6 +54,7 @@ pub struct ElectionCore {
     has_served: bool,
     /// For a server without data: the votes that do not count while another voter may have more.
     deferred: BTreeMap<ServerId, Vote>,
+    asking: Asking,
     worse_votes: WorseVotes,
     yielding: Yielding,
     /// `None` with `failover=java`.
@@ -66,6 +67,7 @@ impl ElectionCore {
             rounds,
             has_served: false,
             deferred: BTreeMap::new(),
+            asking: Asking::default(),
             worse_votes: WorseVotes { answers_at_once: has_quick_failover, ..Default::default() },
             yielding: Yielding::default(),
             failover: has_quick_failover.then(QuickElection::default),
@@ -95,7 +97,11 @@ impl ElectionCore {
                 self.on_notification(view, others, Notification { sid, vote });
             }
         }
-        guards::keep_asking(&mut self.rounds, others, has_short_timer);
+        let heard = match event {
+            ElectionEvent::Notification(n) if view.valid_voter(n.sid) => Some(n),
+            _ => None,
+        };
+        self.asking.keep_asking(&mut self.rounds, others, heard, has_short_timer);
         if let Some(failover) = &mut self.failover {
             failover.announce_outcome(&mut self.rounds, view);
         }

@@ -5,9 +5,11 @@
 //! - A server does not count votes for a history that it no longer has. In Java it leads with them, and
 //!   can truncate the log of a voter that connects late.
 
+use std::collections::BTreeMap;
+
 use super::known_histories::{VoterHistory, history_end};
-use crate::proto::Zxid;
-use crate::zab::election::{ElectionView, OwnHistory, Phase, Rounds};
+use crate::proto::{ServerId, Zxid};
+use crate::zab::election::{ElectionView, Notification, OwnHistory, Phase, Rounds};
 use crate::zab::{Candidate, ServerState, Vote};
 
 /// The longest notification timeout of a voter without data, while it waits to hear all others.
@@ -69,17 +71,38 @@ pub(crate) fn revoke_vote_for_stale_candidate(
     }
 }
 
-/// Makes a server without data repeat its vote regularly, because a voter counts as silent only if it is
-/// asked. If a short timer `is_running`, notifications do not restart it.
-pub(crate) fn keep_asking(rounds: &mut Rounds, others: &[VoterHistory], is_running: bool) {
-    // A damaged server ignores the election of the others, so it has to ask for the outcome.
-    let is_damaged = rounds.own().has_lost_logs && rounds.init_zxid() == Zxid::NONE;
-    let is_waiting = is_damaged || counts_as_empty(rounds) && others.iter().any(|it| !it.is_shown);
-    if is_waiting && rounds.phase() == Phase::Looking {
-        rounds.limit_timeout(EMPTY_VOTER_ASK_MS);
-        rounds.keep_running_timer();
-        if !is_running {
-            rounds.restart_timer();
+/// When a server without data repeats its vote.
+///
+/// During a timed wait it does so regularly, because a voter counts as silent only if it is asked. Other
+/// waits may last for ever, and each notification restarts the timers of the voters that must elect a leader.
+/// So it then asks for the outcome soon after one of them has changed its vote, and backs off as Java does.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Asking {
+    last_votes: BTreeMap<ServerId, Vote>,
+}
+
+impl Asking {
+    /// Called after each event. If a short timer `is_running`, notifications do not restart it.
+    pub(crate) fn keep_asking(
+        &mut self,
+        rounds: &mut Rounds,
+        others: &[VoterHistory],
+        heard: Option<Notification>,
+        is_running: bool,
+    ) {
+        // A damaged server ignores the election of the others.
+        let is_damaged = rounds.own().has_lost_logs && rounds.init_zxid() == Zxid::NONE;
+        let unknown = others.iter().find(|it| !it.is_shown && counts_as_empty(rounds));
+        if !is_damaged && unknown.is_none() || rounds.phase() != Phase::Looking {
+            return;
+        }
+        let is_news = |n: Notification| self.last_votes.insert(n.sid, n.vote) != Some(n.vote);
+        if unknown.is_some_and(|it| it.is_timed) || heard.is_some_and(is_news) {
+            rounds.limit_timeout(EMPTY_VOTER_ASK_MS);
+            rounds.keep_running_timer();
+            if !is_running {
+                rounds.restart_timer();
+            }
         }
     }
 }

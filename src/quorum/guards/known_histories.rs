@@ -28,6 +28,8 @@ pub struct VoterHistory {
     pub end: Zxid,
     /// Whether a vote has named that history as this voter's. It then counts even if the voter is gone.
     pub is_shown: bool,
+    /// Whether silence ends the wait for a history that is not shown.
+    pub is_timed: bool,
 }
 
 /// What ends the wait for a voter that has not shown its history.
@@ -137,6 +139,7 @@ impl KnownHistories {
         // A new ensemble does not wait for members that have yet to start. Transactions of the epoch 0
         // are those of a standalone server that grows into an ensemble.
         let is_new = self.shown.values().all(|end| end.epoch() <= Epoch(0));
+        let is_timed = matches!(wait, Wait::Timed(_));
         let history = |sid| {
             let news = self.news.get(&sid).filter(|it| is_new || **it != LastNews::NotListening);
             let possible = match news.copied().or(unheard) {
@@ -151,11 +154,11 @@ impl KnownHistories {
                 Some(LastNews::CannotWin) => None,
                 // No quorum has needed a voter without weight.
                 _ if config.is_voter(sid) && config.weight(sid) == 0 => None,
-                _ => matches!(wait, Wait::ForVote(_)).then_some(Zxid(i64::MAX)),
+                _ => (!is_timed).then_some(Zxid(i64::MAX)),
             };
             let shown = self.shown.get(&sid).copied();
             let end = shown.max(possible).filter(|end| *end > Zxid(0))?;
-            Some(VoterHistory { sid, end, is_shown: shown >= possible })
+            Some(VoterHistory { sid, end, is_shown: shown >= possible, is_timed })
         };
         membership
             .voters()
@@ -175,19 +178,17 @@ impl KnownHistories {
 
 impl VoterHistory {
     /// Why a voter waits for this one, and what ends the wait.
-    pub fn explain(&self, wait: Wait) -> String {
+    pub fn explain(&self) -> String {
         const WAY_OUT: &str = "If it is lost for good, start an empty server with its id, or follow \
                                'Majority lost' in the runbook";
-        let VoterHistory { sid, end, is_shown } = self;
-        match wait {
-            _ if *is_shown => {
-                format!("server {sid} has more than the candidate ({end}). {WAY_OUT}")
-            }
-            Wait::Timed(_) => format!(
+        let VoterHistory { sid, end, is_shown, is_timed } = self;
+        match (is_shown, is_timed) {
+            (true, _) => format!("server {sid} has more than the candidate ({end}). {WAY_OUT}"),
+            (false, true) => format!(
                 "server {sid} may have more than the candidate. The wait ends when that server votes, \
                  or after about syncLimit"
             ),
-            Wait::ForVote(_) => format!(
+            (false, false) => format!(
                 "server {sid} may have more than the candidate. The wait ends only when that server \
                  votes. {WAY_OUT}"
             ),

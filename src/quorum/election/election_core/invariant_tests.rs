@@ -114,6 +114,7 @@ fn no_input_breaks_an_invariant() {
                 sid: ServerId(number(random)),
                 end: Zxid(number(random)),
                 is_shown: random.is_one_in(2),
+                is_timed: random.is_one_in(2),
             };
             let event = event(random, core.rounds());
             let actions = core.on_event(&view, &[other], event);

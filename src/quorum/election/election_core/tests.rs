@@ -117,7 +117,9 @@ fn replay(scenario: &str) -> String {
             }
             "awaits" => {
                 let end = Zxid(rest.parse().unwrap_or(i64::MAX));
-                histories = vec![VoterHistory { sid: ServerId(3), end, is_shown: rest != "any" }];
+                let is_shown = end != Zxid(i64::MAX);
+                let is_timed = rest != "a vote";
+                histories = vec![VoterHistory { sid: ServerId(3), end, is_shown, is_timed }];
             }
             "java" => core = ElectionCore::new(core.rounds, false),
             "yields" => history.yields = true,
@@ -273,6 +275,19 @@ fn an_empty_server_keeps_asking_and_votes_when_no_voter_can_have_more() {
         let output = replay(&format!("{waiting}awaits 0\n< timeout\n< timeout"));
         assert!(output.contains(&format!("> decided {candidate}")), "{output}");
     }
+}
+
+#[test]
+fn in_a_wait_without_end_a_server_backs_off_until_a_vote_changes() {
+    let vote = "< 1 LOOKING (1, 4, 1) round 1\n";
+    let timeouts = "< timeout\n".repeat(5);
+    let waiting = format!(
+        "voters 1 2 3\nme 2 zxid 0 epoch 0\nawaits a vote\n< start\n{vote}{timeouts}{vote}"
+    );
+    let output = replay(&waiting);
+    assert!(output.ends_with(&format!("> timer 6400\n{vote}")), "{output}");
+    let output = replay(&format!("{waiting}< 1 LOOKING (1, 5, 1) round 1"));
+    assert!(output.ends_with("> timer 800\n"), "{output}");
 }
 
 #[test]

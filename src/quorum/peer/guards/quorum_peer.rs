@@ -110,7 +110,8 @@ impl QuorumPeer {
             );
             return true;
         };
-        let (id, why) = (self.my_id(), absent.explain(wait));
+        let id = self.my_id();
+        let why = absent.explain();
         self.report_wait(Some(format!(
             "Server {id} has a wrong tree, and does not lead, because {why}"
         )));
@@ -125,7 +126,7 @@ impl QuorumPeer {
                 Some(Doubt::Possible) => "has no logs",
                 None => "has no data",
             };
-            let why = voter.explain(self.wait_for_voters());
+            let why = voter.explain();
             format!("Server {empty} {lacks}, and does not count for a quorum, because {why}")
         });
         self.report_wait(text.or_else(|| self.explain_damage()));
