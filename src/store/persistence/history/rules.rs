@@ -152,8 +152,13 @@ impl History {
         // The start of an epoch has the counter 0, and is in no log.
         let unreadable = self.skipped.iter().rfind(|file| file.zxid.counter() != 0);
         let is_reached = if base.counter() == 0 { logged != Zxid::NONE } else { logged >= base };
-        let end = |kind| self.marks.ends.last().filter(|it| it.0 == kind).map(|it| &it.1);
-        let needs_no_log = match self.marks.ends.last() {
+        // 0.6.0 leaves the end mark alone when it takes a leader's snapshot, and adds a mark of its own.
+        let is_outdated = |(end, mark): &(End, ZxidFile)| {
+            self.marks.awaits_first_txn && *end != End::InDoubt && mark.zxid <= base
+        };
+        let end_mark = self.marks.ends.last().filter(|it| !is_outdated(it));
+        let end = |kind| end_mark.filter(|it| it.0 == kind).map(|it| &it.1);
+        let needs_no_log = match end_mark {
             Some((end, mark)) => *end == End::StartsAt && mark.zxid == base,
             None => self.marks.awaits_first_txn,
         };
@@ -274,7 +279,9 @@ mod tests {
             ("snapshot.5", 4, "Some(NoLog"),
             ("snapshot.5 awaitsFirstTxn", 4, "None"),
             ("snapshot.5 startsAt.5", -1, "None"),
-            ("snapshot.5 startsAt.3 awaitsFirstTxn", 4, "Some(NoLog"),
+            ("snapshot.5 startsAt.3", 4, "Some(NoLog"),
+            ("snapshot.5 syncedTo.3 awaitsFirstTxn", -1, "None"),
+            ("snapshot.5 syncedTo.7 awaitsFirstTxn", -1, "Some(ShortLog"),
             ("snapshot.5 startsAt.7", 6, "Some(MissingSnapshot"),
             ("snapshot.5 syncedTo.3", 4, "Some(NoLog"),
             ("snapshot.5 syncedTo.3 startsAt.5", 2, "Some(ShortLog"),
