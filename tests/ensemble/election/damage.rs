@@ -68,6 +68,12 @@ fn one_damaged_voter_of_three_repairs_itself() {
 }
 
 #[test]
+#[ignore = "three voters show the same: scripts/test.sh --all"]
+fn one_damaged_voter_of_five_repairs_itself() {
+    check_each_damage(&ClusterSetup::new(&[Z; 5]), 1);
+}
+
+#[test]
 fn a_damaged_voter_repairs_itself_beside_two_of_javas() {
     check_each_damage(&ClusterSetup::new(&[Z, J, J]), 1);
 }
