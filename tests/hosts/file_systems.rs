@@ -37,6 +37,28 @@ fn a_frozen_file_system_stops_the_log_outside_a_page_fault() {
 }
 
 #[test]
+fn writes_go_on_across_rolls_while_only_the_snapshots_are_frozen() {
+    let Some(mut mounts) = Mounts::new() else { return };
+    mounts.format("ext4", "image");
+    let logs = tempfile::tempdir().unwrap();
+    let log_dir = format!("dataLogDir={}", logs.path().display());
+    let server = mounts.start_server(&[&log_dir, "snapCount=20"]);
+    let mut client = connect(&server);
+
+    // Nothing may fail before the thaw, because the server could not be killed.
+    mounts.run("mountpoint volume; fsfreeze --freeze volume");
+    let write =
+        move || (0..100).try_for_each(|n| create(&mut client, &format!("/{n}"), b"").map(drop));
+    let writer = std::thread::spawn(write);
+    let has_ended = wait_until(TIMEOUT, || writer.is_finished().then_some(()));
+    mounts.run("fsfreeze --unfreeze volume");
+
+    assert!(has_ended.is_some(), "the writes wait for dataDir");
+    writer.join().unwrap().unwrap();
+    assert!(logs.path().join("version-2").read_dir().unwrap().count() > 3, "no log was rolled");
+}
+
+#[test]
 fn a_full_xfs_with_a_copy_of_the_log_ends_the_server_with_the_cause() {
     let Some(mut mounts) = Mounts::new() else { return };
     mounts.format("xfs", "image");

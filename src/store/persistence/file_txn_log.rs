@@ -42,6 +42,7 @@ use super::txn_log::recent_records::RecentRecords;
 use super::txn_log::sync_mark::{self, MARK_BYTES};
 use super::txn_log_iterator::TxnLogIterator;
 use crate::common::gather_buffer::GatherBuffer;
+use crate::common::thread::OwnedThread;
 use crate::jute::Jute;
 use crate::proto::file::{FILE_VERSION, FileHeader, TXNLOG_MAGIC};
 use crate::proto::{TxnLogEntry, Zxid};
@@ -139,6 +140,10 @@ pub struct FileTxnLog {
     pub(super) last_durable: Zxid,
     /// The directory of the end mark; `None` unless these are a server's own logs.
     pub(super) mark_dir: Option<PathBuf>,
+    /// Whether a log has got the end mark since the last close.
+    is_marked: bool,
+    /// The thread that renames that mark on another file system.
+    marker: Option<OwnedThread>,
 }
 
 impl FileTxnLog {
@@ -162,6 +167,8 @@ impl FileTxnLog {
             recent: RecentRecords::after(Zxid::NONE),
             last_durable: Zxid::NONE,
             mark_dir: None,
+            is_marked: false,
+            marker: None,
         }
     }
 
@@ -356,9 +363,12 @@ impl FileTxnLog {
         if self.failure.is_some() {
             // Nothing can be saved any more, and the caller already knows.
             self.current = None;
+            self.await_mark();
             return Ok(());
         }
-        self.roll_log().map(|_| ())
+        let rolled = self.roll_log();
+        self.await_mark();
+        rolled.map(|_| ())
     }
 
     fn begin_file(&mut self, first: Zxid) -> Result<(), PersistenceError> {
@@ -452,7 +462,7 @@ impl FileTxnLog {
         if self.unsynced_txns > 0 {
             self.last_durable = self.last_zxid_seen;
             if std::mem::take(&mut self.is_first_batch) {
-                self.mark_end();
+                self.mark_new_log();
             }
         }
         self.unsynced_txns = 0;

@@ -19,7 +19,7 @@ pub struct FileStatus {
 /// Tells a file from a later one of the same name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FileId {
-    device: u64,
+    pub device: u64,
     pub inode: u64,
     /// A new file often gets the inode of a removed one. `None` if the system does not tell.
     created: Option<(i64, u32)>,

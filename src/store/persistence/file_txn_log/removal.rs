@@ -28,6 +28,7 @@ impl FileTxnLog {
     /// Makes the transactions after `saved`, which a snapshot has, durable again. All appended
     /// ones must be committed.
     pub(crate) fn write_again(&mut self, saved: Zxid) -> Result<(), PersistenceError> {
+        self.await_mark();
         self.to_continue = None;
         self.index.clear();
         self.check_current();
