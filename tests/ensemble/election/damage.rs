@@ -27,10 +27,9 @@ const FILES: [&str; 6] = [
     "acceptedEpoch",
 ];
 
-/// Damages member `id` in each way, one after the other. The leader is 3.
+/// Damages member `id` in each way, one after the other. It must not be one that can lead at first.
 fn check_each_damage(setup: &ClusterSetup, id: usize) {
     let Some(mut cluster) = setup.is_possible().then(|| Cluster::prepare(setup)) else { return };
-    start_with_leader_3(&mut cluster);
     cluster.start_all();
     let mut client = cluster.node(3).session();
     create(&mut client, "/all", b"");
