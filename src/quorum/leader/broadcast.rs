@@ -576,6 +576,7 @@ impl Receivers for State {
     ) -> LeaderHistory<'a> {
         LeaderHistory {
             base: self.proposals.base(),
+            last_applied: last_processed,
             last_processed,
             committed: committed.proposals(),
             to_be_applied: self.proposals.to_be_applied(),

@@ -157,9 +157,8 @@ impl Leading {
     /// Connects a follower without data, which gets these outstanding proposals, until it serves.
     fn late(&self, sid: i64, outstanding: &[i64]) -> Learner {
         let mut learner = self.follower(sid, 0, 0);
-        if learner.next().unwrap().packet_type == PacketType::Snap.as_i32() {
-            learner.skip_snapshot();
-        }
+        learner.expect(PacketType::Snap);
+        learner.skip_snapshot();
         learner.expect_zxids(PacketType::Proposal, outstanding);
         let new_leader = learner.expect(PacketType::NewLeader).zxid.0;
         learner.send(PacketType::Ack, new_leader, None);
@@ -419,7 +418,8 @@ fn observers_are_informed_and_do_not_vote() {
     observer.introduce(PacketType::ObserverInfo, 9, 0);
     observer.expect(PacketType::LeaderInfo);
     observer.ack_epoch(0, 0);
-    observer.expect(PacketType::Diff);
+    observer.expect(PacketType::Snap);
+    observer.skip_snapshot();
     observer.expect(PacketType::NewLeader);
     observer.send(PacketType::Ack, 0x1_0000_0000, None);
     observer.expect(PacketType::UpToDate);
@@ -442,11 +442,8 @@ fn an_acknowledgement_may_overtake_that_of_the_history() {
     first.expect(PacketType::Proposal);
     // It needs no history, but receives outstanding proposals.
     let mut second = leading.follower(2, 0, 0);
-    let start = second.next().unwrap();
-    assert_ne!(start.packet_type, PacketType::Proposal.as_i32());
-    if start.packet_type == PacketType::Snap.as_i32() {
-        second.skip_snapshot();
-    }
+    second.expect(PacketType::Snap);
+    second.skip_snapshot();
     second.expect_zxids(PacketType::Proposal, &[0x1_0000_0001]);
     second.expect_zxids(PacketType::NewLeader, &[0x1_0000_0000]);
     second.send(PacketType::Ack, 0x1_0000_0001, None);

@@ -86,6 +86,7 @@ impl RetainedInforms {
         LeaderHistory {
             base: self.base,
             last_processed: applied.max(self.epoch_start),
+            last_applied: applied,
             committed: if reaches_further { &self.entries } else { committed },
             to_be_applied: &self.entries,
         }
@@ -173,8 +174,8 @@ mod tests {
     #[test]
     fn an_observer_of_the_last_epoch_needs_no_snapshot() {
         let informs = informs(1..=2, BEFORE);
-        let diff = SyncStart::Diff(Zxid(START + 2));
-        check(&informs, NONE, BEFORE, BEFORE, Some((diff, &[1, 2], &[])));
+        let diff = SyncStart::Diff(Zxid(BEFORE));
+        check(&informs, NONE, BEFORE, BEFORE, Some((diff, &[], &[1, 2])));
         // It was synchronised by this epoch's leader, and has received nothing since.
         check(&informs, NONE, BEFORE, START, Some((SyncStart::Diff(Zxid(START)), &[], &[1, 2])));
         let nothing = RetainedInforms::new(Epoch(5), Zxid(BEFORE), 10_000);

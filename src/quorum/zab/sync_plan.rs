@@ -4,7 +4,6 @@
 //! | the learner's last zxid | plan |
 //! | --- | --- |
 //! | is the leader's last processed | empty DIFF |
-//! | is the last of the history that the leader's epoch began with | DIFF |
 //! | beyond everything committed, in the same epoch | TRUNC to the last committed |
 //! | in the committed log | DIFF |
 //! | begins an epoch within it | DIFF from the first transaction after it |
@@ -16,8 +15,6 @@
 //! - Transactions that are committed but not yet in the committed log (`toBeApplied`) count as part
 //!   of it. Java makes a learner cut off such a transaction and sends it again, so for a moment
 //!   there is one copy less than promised.
-//! - A learner that ends where the leader's epoch began needs no snapshot, even if the leader
-//!   started from a snapshot alone and has no older transaction in memory.
 //! - TRUNC goes only to a transaction of the learner's own epoch. In an older epoch the learner may
 //!   have transactions that never were in the leader's history. Java has this rule only
 //!   within the committed log.
@@ -39,6 +36,8 @@ pub struct LeaderHistory<'a> {
     pub base: Zxid,
     /// The last transaction applied to the tree, or the epoch with counter 0 at the epoch's start.
     pub last_processed: Zxid,
+    /// The same on a leader. An observer master has its last transaction here, even of an earlier epoch.
+    pub last_applied: Zxid,
     /// The committed log.
     pub committed: &'a VecDeque<Arc<TxnLogEntry>>,
     /// Transactions that a quorum has committed, but that may not be in the committed log yet.
@@ -106,11 +105,8 @@ pub fn sync_follower(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptio
         // A learner that is ahead of the tree may hold a copy of committed transactions that no
         // snapshot has yet. It would cut them off before it has the snapshot on its disk.
         SyncPlan::Snapshot(SnapReason::Forced)
-    } else if peer == history.last_processed {
+    } else if peer == history.last_processed || peer == history.last_applied {
         send(peer, SyncStart::Diff(peer), Vec::new())
-    } else if let Some(entries) = history.whole_epoch_after(peer) {
-        // Not in Java.
-        send(peer, SyncStart::Diff(entries.last().map_or(peer, |it| it.zxid())), entries)
     } else if peer > max && !begins_epoch(peer) {
         match is_cut(peer, max) {
             true => send(peer, SyncStart::Trunc(max), Vec::new()),
@@ -144,28 +140,6 @@ impl LeaderHistory<'_> {
         let last = self.committed.back().map_or(Zxid(i64::MIN), |entry| entry.zxid());
         let later = self.to_be_applied.iter().filter(move |entry| entry.zxid() > last);
         self.committed.iter().chain(later)
-    }
-
-    /// The transactions of the leader's epoch, if the learner ends where that began and memory starts there.
-    fn whole_epoch_after(&self, peer: Zxid) -> Option<Vec<Arc<TxnLogEntry>>> {
-        let fits = self.is_at_base(peer) && self.begins_after_base();
-        fits.then(|| Vec::from_iter(self.entries().cloned())).filter(|it| is_contiguous(peer, it))
-    }
-
-    /// Whether a learner has just the history that the leader's epoch began with. The start of an
-    /// earlier epoch without transactions stands for that too.
-    fn is_at_base(&self, peer: Zxid) -> bool {
-        let is_empty_epoch =
-            begins_epoch(peer) && self.base < peer && peer.epoch() < self.last_processed.epoch();
-        self.base != Zxid::NONE && (peer == self.base || is_empty_epoch)
-    }
-
-    /// Whether memory holds exactly the transactions since the start of the leader's epoch.
-    fn begins_after_base(&self) -> bool {
-        let first = self.entries().next().map(|entry| entry.zxid());
-        first.is_none_or(|first| {
-            first.counter() == 1 && first.epoch() == self.last_processed.epoch()
-        })
     }
 
     /// Only that zxid shows whether the log is complete. A server that has started from a snapshot of an

@@ -80,9 +80,23 @@ impl FakeLearner {
     pub fn take_history(&mut self) -> Vec<QuorumPacket> {
         let mut history = Vec::new();
         while history.last().is_none_or(|last| !is(last, PacketType::NewLeader)) {
-            history.push(self.receive().unwrap());
+            let packet = self.receive().unwrap();
+            if is(&packet, PacketType::Snap) {
+                self.skip_snapshot();
+            }
+            history.push(packet);
         }
         history
+    }
+
+    /// Reads up to the signature.
+    fn skip_snapshot(&mut self) {
+        let mut read = Vec::new();
+        while !read.ends_with(b"BenWasHere") {
+            let mut byte = [0];
+            io::Read::read_exact(&mut self.reader, &mut byte).unwrap();
+            read.push(byte[0]);
+        }
     }
 
     /// Continues with NEWLEADER, up to UPTODATE.

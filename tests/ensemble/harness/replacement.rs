@@ -48,7 +48,7 @@ impl Replacement {
         }
         create(&mut cluster.node(1).session(), ROOT, b"");
         if release.target == Target::Zabkeeper {
-            // A leader that began with an empty tree sends an empty server a DIFF, not the tree.
+            // Up to 0.6.0, a leader that began with an empty tree sends an empty server a DIFF.
             cluster.stop_all();
             cluster.start_all();
         }

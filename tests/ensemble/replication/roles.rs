@@ -260,7 +260,6 @@ pub fn sync_in_every_way(cluster: &mut Cluster) {
     let mut client = cluster.node(2).session();
     create(&mut client, "/base", b"1");
     client.close().unwrap();
-    // There must be some history first, because an empty server needs no SNAP.
     cluster.stop_all();
     start_with_leader_3(cluster);
     let mut client = cluster.node(2).session();

@@ -108,16 +108,6 @@ pub const RULES: &[Rule] = &[
         is_of_quick_failover: true,
         apply: hand_over,
     },
-    // Last, because it needs the zxids without the moves.
-    Rule {
-        id: "empty-learner",
-        reason: "A learner may have just the history with which the leader's epoch began, such as an \
-                 empty one in the first epoch. Java sends it a snapshot, unless it has that history \
-                 in its log. zabkeeper sends a DIFF with the epoch's transactions, while all are in \
-                 its memory.",
-        is_of_quick_failover: false,
-        apply: empty_learner,
-    },
 ];
 
 /// Applies the rules by which the recording of `entries` differs from `other_mode`.
@@ -174,40 +164,6 @@ fn change(id: &'static str, entries: &mut [Entry], mut edit: impl FnMut(&mut Ent
 fn set(content: &mut Content, name: &str, value: Value) {
     if let Some(field) = content.fields.iter_mut().find(|field| field.0 == name) {
         field.1 = value;
-    }
-}
-
-fn empty_learner(sides: &mut Sides<'_>) {
-    let snaps = sides.java.iter().filter(|it| it.content.kind == "SNAP" && !it.is_arbitrary);
-    for snap in Vec::from_iter(snaps.cloned()) {
-        let Some(last) = snap.content.zxid() else { continue };
-        let is_same_way = |it: &&mut Entry| {
-            it.step == snap.step && it.direction() == snap.direction() && !it.is_arbitrary
-        };
-        let ours =
-            sides.ours.iter_mut().filter(is_same_way).skip_while(|it| it.content.kind != "DIFF");
-        let mut ours = Vec::from_iter(ours.take_while(|it| it.content.kind != "NEWLEADER"));
-        let proposals = ours.iter().filter(|it| it.content.kind == "PROPOSAL" && !it.is_extra);
-        let whole_epoch = (1..=last.counter()).map(|counter| Zxid::new(last.epoch(), counter));
-        if !proposals.filter_map(|it| it.content.zxid()).eq(whole_epoch) {
-            continue;
-        }
-        let Some((diff, history)) = ours.split_first_mut() else { continue };
-        diff.deliberate = Some(sides.id);
-        diff.content.kind = "SNAP";
-        if last.counter() == 0 {
-            set(&mut diff.content, "zxid", Value::Zxid(last));
-        }
-        let history = history
-            .iter_mut()
-            .map(|it| &mut **it)
-            .filter(|it| matches!(it.content.kind, "PROPOSAL" | "COMMIT"));
-        let snapshot =
-            sides.java.iter_mut().filter(is_same_way).find(|it| it.content.kind == "SNAPSHOT");
-        for entry in history.chain(snapshot) {
-            entry.deliberate = Some(sides.id);
-            entry.is_extra = true;
-        }
     }
 }
 

@@ -84,6 +84,7 @@ fn check_based(
     let history = LeaderHistory {
         base: zxid(base),
         last_processed: zxid(last_processed),
+        last_applied: zxid(last_processed),
         committed: &committed,
         to_be_applied: &to_be_applied,
     };
@@ -174,10 +175,17 @@ fn without_a_committed_log_the_last_processed_zxid_stands_for_it() {
 }
 
 #[test]
-fn a_learner_that_ends_where_the_epoch_began_needs_no_snapshot() {
-    check_based("5:9", "7:0", "", "", "5:9", "DIFF 5:9 | 5:9");
-    check_based("5:9", "7:0", "", "7:1", "5:9", "DIFF 7:1 P7:1 C7:1 | 7:1");
-    check_based("5:9", "7:2", "7:1 7:2", "", "5:9", "DIFF 7:2 P7:1 C7:1 P7:2 C7:2 | 7:2");
+fn an_empty_learner_gets_a_snapshot_once_the_epoch_has_begun() {
+    check_all("1:0", "", "", "0:0", "SNAP TooOld");
+    // The log begins after the learner's zxid, and so is not sent either.
+    check("1:1 1:2", "0:0", "LOG");
+    check_log("0:0", "1:1 1:2", "TooOld | 0:0");
+}
+
+#[test]
+fn a_learner_that_ends_where_the_epoch_began_is_treated_as_any_other() {
+    check_based("5:9", "7:0", "", "", "5:9", "LOG");
+    check_based("5:9", "7:2", "7:1 7:2", "", "5:9", "LOG");
     check_based("5:9", "7:2", "7:1 7:2", "", "5:8", "LOG");
     // Memory no longer has the beginning.
     check_based("5:9", "7:9", "7:8 7:9", "", "5:9", "LOG");
@@ -192,6 +200,7 @@ fn settings_can_force_a_snapshot() {
     let history = LeaderHistory {
         base: zxid("5:2"),
         last_processed: zxid("5:4"),
+        last_applied: zxid("5:4"),
         committed: &committed,
         to_be_applied: &none,
     };
@@ -259,6 +268,7 @@ fn the_log_joins_memory_without_a_hole() {
     let history = LeaderHistory {
         base: zxid("5:2"),
         last_processed: zxid("5:4"),
+        last_applied: zxid("5:4"),
         committed: &committed,
         to_be_applied: &to_be_applied,
     };
@@ -282,13 +292,13 @@ fn in_an_epoch_without_transactions_the_log_must_end_where_the_epoch_began() {
     let history = LeaderHistory {
         base: zxid("5:9"),
         last_processed: zxid("7:0"),
+        last_applied: zxid("7:0"),
         committed: &none,
         to_be_applied: &none,
     };
     assert_eq!(history.join(zxid("5:8")), None);
     assert_eq!(history.join(zxid("5:9")), Some(vec![]));
-    check_based("5:9", "7:0", "", "", "6:0", "DIFF 6:0 | 6:0");
-    check_based("5:9", "7:1", "7:1", "", "6:0", "DIFF 7:1 P7:1 C7:1 | 7:1");
+    check_based("5:9", "7:0", "", "", "6:0", "LOG");
     check_based("5:9", "7:0", "", "", "5:0", "LOG");
     check_based("5:9", "7:0", "", "", "8:0", "SNAP TooOld");
     // After a snapshot of an epoch's start no record of the log could join memory.
