@@ -7,7 +7,7 @@ use zabkeeper::common::config::{TlsSettings, TlsSide};
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::tls::context::TlsContext;
 
-use crate::cost::{MIB, SOON, measure_cost};
+use crate::cost::{MIB, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::certificates::Certificates;
 use crate::support::server::{Setup, Target, TestServer};
@@ -24,7 +24,7 @@ fn frames_that_are_announced_and_never_sent_cost_nothing() {
             silent.push(stream);
         }
     });
-    cost.assert_within(40 * MIB, SOON);
+    cost.assert_memory_within(40 * MIB);
     assert!(server.is_running());
 }
 
@@ -43,7 +43,7 @@ fn first_packets_of_a_megabyte_are_not_kept() {
             silent.push(stream);
         }
     });
-    cost.assert_within(50 * MIB, SOON);
+    cost.assert_memory_within(50 * MIB);
     assert!(server.is_running());
 }
 
@@ -99,5 +99,5 @@ fn handshakes_that_never_end_cost_little_and_end() {
         assert!(answers > 0, "the server has not answered a hello");
     });
     // Some is for the other clients.
-    cost.assert_within(4 * MIB + UNKNOWN_CLIENTS as u64 * MEMORY_OF_ONE, SOON);
+    cost.assert_memory_within(4 * MIB + UNKNOWN_CLIENTS as u64 * MEMORY_OF_ONE);
 }

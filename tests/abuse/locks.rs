@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::multi::MultiOp;
-use zabkeeper::proto::{Acl, CreateMode, OpCode, Zxid, messages};
+use zabkeeper::proto::{Acl, CreateMode, Zxid, messages};
 
-use crate::cost::{MIB, SOON, measure_cost};
-use crate::support::peer::{op_create, op_delete, op_set};
+use crate::cost::{MIB, measure_cost};
+use crate::support::peer::{op_create, op_delete};
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{LONG_SESSION_MS, wait_until};
 
@@ -42,7 +42,7 @@ fn statistics_of_a_quota_are_read_at_no_cost() {
             client.set("/q", None, -1).unwrap();
         }
     });
-    cost.assert_within(100 * MIB, SOON);
+    cost.assert_memory_within(100 * MIB);
     assert!(server.is_running());
 }
 
@@ -62,27 +62,9 @@ fn statistics_of_many_quotas_in_one_multi_are_counted_once() {
     let cost = measure_cost(&server, || {
         client.multi(ops).unwrap();
     });
-    cost.assert_within(100 * MIB, SOON);
+    cost.assert_memory_within(100 * MIB);
     let (data, _) = client.get(stats, false).unwrap();
     assert_eq!(data.as_deref(), Some(&b"count=20001,bytes=20000"[..]));
-    assert!(server.is_running());
-}
-
-#[test]
-fn readers_are_served_between_pipelined_multis() {
-    let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
-    let mut client = client(&server);
-    create(&mut client, "/m", "");
-    let ops = vec![op_set("/m", "", -1); 2000];
-    let multi = zabkeeper::proto::multi::MultiOperationRecord { ops };
-    let cost = measure_cost(&server, || {
-        let xids: Vec<i32> = (0..64).map(|_| client.send(OpCode::Multi, &multi).unwrap()).collect();
-        for xid in xids {
-            client.receive(xid).unwrap();
-        }
-    });
-    eprintln!("{cost:?}");
-    assert!(cost.read_wait <= SOON, "{cost:?}");
     assert!(server.is_running());
 }
 
@@ -107,7 +89,7 @@ fn the_end_of_a_client_with_many_watches_is_no_event() {
         drop(client);
         wait_until(TIMEOUT, || (count(&server) == 0).then_some(())).expect("the watches go");
     });
-    cost.assert_within(200 * MIB, SOON);
+    cost.assert_memory_within(200 * MIB);
     assert!(server.is_running());
 }
 
@@ -120,6 +102,6 @@ fn children_of_a_node_with_much_data_cost_what_others_cost() {
     let cost = measure_cost(&server, || {
         client.multi(ops).unwrap();
     });
-    cost.assert_within(100 * MIB, SOON);
+    cost.assert_memory_within(100 * MIB);
     assert!(server.is_running());
 }

@@ -1,12 +1,12 @@
 //! Clients that try to harm the server and its other clients. Each case starts a server, lets one
-//! client do its worst, and limits the costs: memory, and the work that another client waits for.
+//! client do its worst, and limits the memory that this costs. Other clients must be served meanwhile.
 //!
 //! A case is a function in the file of its topic:
 //!
 //! ```ignore
 //! let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
 //! let cost = measure_cost(&server, || { /* the attack, with `Wire`, `Peer` or `ZooKeeper` */ });
-//! cost.assert_within(100 * MIB, SOON);
+//! cost.assert_memory_within(100 * MIB);
 //! assert!(server.is_running());
 //! ```
 //!

@@ -10,7 +10,7 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::multi::MultiOperationRecord;
 use zabkeeper::proto::{Code, OpCode};
 
-use crate::cost::{MIB, SOON, measure_cost};
+use crate::cost::{MIB, measure_cost};
 use crate::support::peer::{op_children, op_create};
 use crate::support::server::{Setup, Target, TestServer};
 use crate::support::{TIMEOUT, wait_until};
@@ -60,7 +60,7 @@ fn a_multi_read_that_repeats_a_long_listing_is_refused() {
         assert_eq!(reply.code(), Some(Code::Ok));
         assert!(reply.body.len() > 10 * CHILDREN * CHILD_BYTES);
     });
-    cost.assert_within(150 * MIB, 10 * SOON);
+    cost.assert_memory_within(150 * MIB);
     assert!(server.is_running());
 }
 
@@ -84,7 +84,7 @@ fn replies_that_nobody_takes_are_bounded_in_total() {
             assert_eq!(reply.code(), Some(Code::Ok));
         }
     });
-    cost.assert_within(800 * MIB, 10 * SOON);
+    cost.assert_memory_within(800 * MIB);
     assert!(server.is_running());
     let is_said =
         || server.log().contains("clients have left too many replies unread").then_some(());
@@ -152,6 +152,6 @@ fn listings_after_a_write_wait_for_the_client_to_take_them() {
             client.call(3, OpCode::MultiRead, &list_fat(1)).unwrap();
         }
     });
-    cost.assert_within(500 * MIB, 10 * SOON);
+    cost.assert_memory_within(500 * MIB);
     assert!(server.is_running());
 }

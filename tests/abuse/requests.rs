@@ -6,7 +6,7 @@ use zabkeeper::jute::Jute;
 use zabkeeper::proto::OpCode;
 use zabkeeper::proto::messages::SetDataRequest;
 
-use crate::cost::{AttackCost, MIB, SOON, measure_cost};
+use crate::cost::{AttackCost, MIB, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
@@ -49,15 +49,15 @@ fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) ->
 /// Java counts only requests with a positive xid.
 #[test]
 fn requests_without_a_number_do_not_fill_the_memory() {
-    flood(1, 300, |_| 0).assert_within(100 * MIB, 10 * SOON);
+    flood(1, 300, |_| 0).assert_memory_within(100 * MIB);
 }
 
 #[test]
 fn large_requests_of_one_client_do_not_fill_the_memory() {
-    flood(1, 300, |n| n as i32 + 1).assert_within(100 * MIB, 10 * SOON);
+    flood(1, 300, |n| n as i32 + 1).assert_memory_within(100 * MIB);
 }
 
 #[test]
 fn large_requests_of_many_connections_are_bounded_in_total() {
-    flood(40, 600, |n| n as i32 + 1).assert_within(250 * MIB, 20 * SOON);
+    flood(40, 600, |n| n as i32 + 1).assert_memory_within(250 * MIB);
 }

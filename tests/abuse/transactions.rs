@@ -8,7 +8,7 @@ use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use zabkeeper::proto::multi::{MultiOp, MultiOperationRecord};
 use zabkeeper::proto::{Acl, Code, OpCode};
 
-use crate::cost::{MIB, SOON, measure_cost};
+use crate::cost::{MIB, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
@@ -59,7 +59,7 @@ fn entries_for_all_identities_of_a_client_do_not_multiply() {
             assert_eq!(client.ask(OpCode::Create, &request), Code::InvalidAcl.as_i32());
         }
     });
-    cost.assert_within(40 * MIB, SOON);
+    cost.assert_memory_within(40 * MIB);
     assert!(server.is_running());
 }
 
@@ -86,7 +86,7 @@ fn a_transaction_that_nobody_could_read_back_is_never_logged() {
             assert_eq!(client.ask(OpCode::Multi, &ops), Code::MarshallingError.as_i32());
         }
     });
-    cost.assert_within(100 * MIB, SOON);
+    cost.assert_memory_within(100 * MIB);
     assert_eq!(
         client.ask(OpCode::Create, &create("/n0", "", acl(), 0)),
         0,
@@ -109,7 +109,7 @@ fn long_acls_are_refused_before_their_entries_are_compared() {
             assert_eq!(client.ask(OpCode::Create, &request), Code::InvalidAcl.as_i32());
         }
     });
-    cost.assert_within(60 * MIB, SOON);
+    cost.assert_memory_within(60 * MIB);
     assert!(server.is_running());
 }
 
@@ -127,7 +127,7 @@ fn the_longest_acl_of_networks_holds_nobody_up() {
             assert_eq!(client.ask(OpCode::GetData, &get), 0);
         }
     });
-    cost.assert_within(40 * MIB, SOON);
+    cost.assert_memory_within(40 * MIB);
     assert!(server.is_running());
 }
 

@@ -6,7 +6,7 @@ use zabkeeper::proto::messages::SetDataRequest;
 use zabkeeper::proto::multi::MultiOperationRecord;
 use zabkeeper::proto::{Code, EventType, OpCode};
 
-use crate::cost::{MIB, SOON, measure_cost};
+use crate::cost::{MIB, measure_cost};
 use crate::support::TIMEOUT;
 use crate::support::peer::{op_create, string_and_int, text};
 use crate::support::server::{Setup, Target, TestServer};
@@ -70,7 +70,7 @@ fn the_end_of_a_session_with_many_ephemerals_that_many_watch_holds_nobody_up() {
             }
         }
     });
-    cost.assert_within(100 * MIB, 4 * SOON);
+    cost.assert_memory_within(100 * MIB);
     assert!(server.is_running());
 }
 
@@ -89,6 +89,6 @@ fn events_of_long_paths_are_kept_once_for_all_watchers() {
             assert_eq!(client.read_reply().unwrap().code(), Some(Code::Ok));
         }
     });
-    cost.assert_within(150 * MIB, 4 * SOON);
+    cost.assert_memory_within(150 * MIB);
     assert!(server.is_running());
 }

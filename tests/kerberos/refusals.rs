@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::TcpListener;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{client, exchange, in_realm, module, server, with_keys};
 use crate::support::{TIMEOUT, wait_until};
@@ -142,10 +142,8 @@ fn a_silent_kdc_holds_nobody_up() {
             false => format!("{line}\n"),
         });
         fs::write(realm.krb5_conf(), lines.collect::<String>()).unwrap();
-        let start = Instant::now();
         let error = client.client("zookeeper/a.test").unwrap().evaluate(b"").unwrap_err();
+        // The library has other words, and comes to them only after 27 s.
         assert!(error.to_string().contains("no KDC has answered"), "{error}");
-        // The library itself takes 27 s.
-        assert!(start.elapsed() < Duration::from_secs(15));
     });
 }

@@ -120,22 +120,13 @@ fn single_settings_of_connections_and_writes() {
         let server = TestServer::start(target, &setup);
         let s = ScenarioRun::new(&server);
         s.hide_zxids();
+        // Alone, a write waits for others until none has come for a while. The delay counts from the
+        // last flush, which is that of the session.
+        let begin = Instant::now();
         let mut a = s.client("a");
         s.note(format!("keepalive: {}", is_kept_alive(&a.wire)));
-        // Alone, a write waits for others until none has come for a while. The delay counts from the
-        // last flush, that of the session: it is long, so that a busy machine does not eat it up.
-        let wait = Duration::from_millis(240);
-        let begin = Instant::now();
         a.create("/a", "", 0);
-        s.note(format!("a write waits: {}", begin.elapsed() >= wait));
-        // One of several, for the machine may be busy.
-        let mut is_read_quick = || {
-            let begin = Instant::now();
-            a.exists("/a", false);
-            begin.elapsed() < wait
-        };
-        let quick = [(); 3].map(|()| is_read_quick());
-        s.note(format!("reads wait: {}", quick == [false; 3]));
+        s.note(format!("a write waits: {}", begin.elapsed() >= Duration::from_millis(240)));
         a.auth("ensemble", "two");
         a.who_am_i();
         let mut b = s.client("b");

@@ -46,7 +46,7 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
     let mut cluster = Administered::start(&without_timeouts(&[Z; 3]).observers(&[Z]), 3);
     await_early_failover(&cluster, 3);
     let mut idle = [1, 2, 4].map(|id| cluster.client(id));
-    let mut holder = cluster.node(3).client(2000);
+    let mut holder = cluster.node(3).client(4000);
     create_ephemeral(&mut holder, "/lock");
     std::thread::spawn(move || {
         while holder.get("/lock", false).is_ok() {
@@ -60,8 +60,9 @@ fn a_frozen_leader_is_replaced_and_its_sessions_outlive_that() {
         cluster.await_that("its member serves", || client.sync("/").ok());
         create(client, path, b"");
     }
-    // No event tells that a session has not expired.
-    std::thread::sleep(Duration::from_secs(5));
+    // A younger session with a longer timeout would expire after that of the lock.
+    create_ephemeral(&mut cluster.node(1).client(5000), "/younger");
+    cluster.await_that("an expiry", || read(&mut idle[0], "/younger").is_none().then_some(()));
     assert!(read(&mut idle[0], "/lock").is_some(), "{}", cluster.report());
     cluster.node(3).resume();
     cluster.await_that("3 follows", || (cluster.node(3).mode()? == "follower").then_some(()));
