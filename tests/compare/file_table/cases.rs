@@ -82,14 +82,6 @@ impl Case {
         self.scope != "alone" || !(self.target == "epochs" || is_same_as_version_2)
     }
 
-    /// Java still reads the spoilt log after one snapshot, but not after two. Their number is random.
-    pub fn may_stop_java(&self) -> bool {
-        matches!(self.action, "cut" | "compress")
-            && matches!(self.target, "newest-log" | "logs" | "version-2" | "directory")
-            && self.moment != "stopped"
-            && self.ending == "snapshot"
-    }
-
     /// The first lines of each story. A snapshot is due after 300 to 600 transactions.
     pub fn head(&self) -> String {
         let servers = if self.scope == "alone" { 1 } else { 3 };

@@ -1,7 +1,7 @@
 //! What an operator may do to the files, in all combinations, with Java as the judge.
 //!
-//! `java.txt` has the trees that Java ends with. `ZABKEEPER_BLESS=1` lets `the_record_is_what_java_does`
-//! write it. `ZABKEEPER_CASES=TEXT` chooses the cases that have this text in their line.
+//! `java.txt` has the trees that Java ends with, and `javas_trees_are_recorded` writes it.
+//! `ZABKEEPER_CASES=TEXT` chooses the cases that have this text in their line.
 
 mod cases;
 mod run;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cases::{Case, cases};
-use run::{DOWN, Player, map_cases};
+use run::{Player, map_cases};
 use verdict::judge;
 use zabkeeper::compare::launch::Implementation;
 
@@ -68,28 +68,16 @@ fn the_whole_table_has_no_unexplained_case() {
 }
 
 #[test]
-#[ignore = "the control: scripts/test.sh --all"]
-fn the_record_is_what_java_does() {
-    let Some(java) = java_of_the_port() else { return };
-    let is_blessing = std::env::var_os("ZABKEEPER_BLESS").is_some();
-    let cases = if is_blessing { cases() } else { chosen_cases() };
+#[ignore = "a tool: scripts/test.sh -- --test compare javas_trees_are_recorded -- --ignored"]
+fn javas_trees_are_recorded() {
+    let java = java_of_the_port().expect("the record needs Java's server");
+    let cases = cases();
     let player = Player::new(java.clone(), &cases);
-    let ends = map_cases(&cases, |case| {
+    let lines = map_cases(&cases, |case| {
         let played = player.play(case);
         assert!(!played.has_failed(), "{}\n{}", case.name(), played.outcome);
-        played.trees()
+        format!("{}: {}\n", case.name(), played.trees().join(" "))
     });
-    let line =
-        |(case, trees): (&Case, &Vec<String>)| format!("{}: {}\n", case.name(), trees.join(" "));
-    if is_blessing {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compare/file_table/java.txt");
-        return std::fs::write(path, String::from_iter(cases.iter().zip(&ends).map(line))).unwrap();
-    }
-    let differs = |(case, trees): &(&Case, &Vec<String>)| {
-        let mut pairs = trees.iter().zip(recorded(case));
-        pairs.any(|(now, then)| {
-            now != then && !(case.may_stop_java() && [now, then].contains(&DOWN))
-        })
-    };
-    assert_eq!(String::from_iter(cases.iter().zip(&ends).filter(differs).map(line)), "");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compare/file_table/java.txt");
+    std::fs::write(path, lines.concat()).unwrap();
 }

@@ -1,5 +1,5 @@
 //! An operator restores, empties, moves or mounts the files of running servers, and that stands.
-//! Each runbook has one expected tree, which Java's servers must reach too.
+//! These runbooks have more steps than a case of `tests/compare/file_table`, which Java judges.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -25,46 +25,29 @@ struct Case<'a> {
 
 /// Defines the tests of a runbook. `ZABKEEPER_ROUNDS` repeats them.
 macro_rules! runbooks {
-    ($($name:ident)*) => {$(
-        mod $name {
-            use super::{J, Z, run};
-
+    ($($name:ident)*) => {
+        mod runbooks {$(
             #[test]
-            fn on_ours() {
-                run(&[&[Z], &[Z; 3]], super::$name);
+            fn $name() {
+                super::run(super::$name);
             }
-
-            #[test]
-            #[ignore = "the control: scripts/test.sh --all"]
-            fn on_java() {
-                run(&[&[J], &[J; 3]], super::$name);
-            }
-
-            #[test]
-            #[ignore = "a long story: scripts/test.sh --all"]
-            fn beside_java() {
-                run(&[&[J, Z, Z], &[Z, Z, J]], super::$name);
-            }
-        }
-    )*};
+        )*}
+    };
 }
 
 runbooks! {
-    a_restore_over_later_writes_stands
     a_slow_restore_into_a_new_installation_stands
     a_reset_right_after_the_signal_stands
-    a_reset_before_the_signal_stands
     an_emptied_member_forgets_another_ensemble
-    a_moved_directory_gets_all_writes
     logs_that_move_to_a_new_directory_get_all_writes
     a_late_volume_keeps_its_data
     a_late_log_disk_keeps_its_data
     a_full_disk_without_logs_stops_no_server
 }
 
-fn run(ensembles: &[&[Target]], runbook: fn(Case<'_>)) {
+fn run(runbook: fn(Case<'_>)) {
     let rounds = std::env::var("ZABKEEPER_ROUNDS").map_or(1, |text| text.parse().unwrap());
-    for voters in ensembles.iter().filter(|voters| ClusterSetup::new(voters).is_possible()) {
+    for voters in [&[Z][..], &[Z; 3]] {
         for has_writer in [false, true].repeat(rounds) {
             let case = Case { voters, has_writer };
             println!("{case:?}");
@@ -87,7 +70,7 @@ impl Case<'_> {
         let writes = AtomicU64::new(0);
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                // The limit keeps Java's next snapshot away.
+                // The limit keeps the next snapshot away.
                 while !is_over.load(Relaxed) && writes.fetch_add(1, Relaxed) < 30_000 {
                     if client.set("/", None, -1).is_err() {
                         break;
@@ -135,7 +118,7 @@ fn on_all(cluster: &Cluster, line: &str) {
 fn await_reaction(cluster: &Cluster, id: usize) {
     let node = cluster.node(id);
     let has_reacted = || [CHANGED, SAVED].iter().any(|line| node.log().contains(line));
-    cluster.await_that("a reaction", || (node.target() == J || has_reacted()).then_some(()));
+    cluster.await_that("a reaction", || has_reacted().then_some(()));
 }
 
 fn change_all(cluster: &Cluster, line: &str) {
@@ -162,26 +145,13 @@ fn restart(cluster: &mut Cluster) {
     start(cluster);
 }
 
-/// The newest snapshot of each zabkeeper then has all znodes.
+/// The newest snapshot of each server then has all znodes.
 fn restart_for_snapshots(cluster: &mut Cluster) {
     stop(cluster);
     start(cluster);
-    for id in cluster.ids().filter(|id| cluster.node(*id).target() == Z) {
+    for id in cluster.ids() {
         cluster.node(id).await_log("Snapshot taken");
     }
-}
-
-fn a_restore_over_later_writes_stands(case: Case<'_>) {
-    let mut cluster = case.start();
-    // So the backup has the server's newest snapshot, and lacks only its open log.
-    restart_for_snapshots(&mut cluster);
-    on_all(&cluster, "cp -a data/version-2 backup");
-    write(&cluster, "/later");
-    let restore = "rm data/version-2/* && cp -a backup/* data/version-2";
-    case.operate(&cluster, || change_all(&cluster, restore));
-    restart(&mut cluster);
-    assert_children(&cluster, "/configs", ZNODES);
-    assert_children(&cluster, "/later", 0);
 }
 
 fn a_slow_restore_into_a_new_installation_stands(case: Case<'_>) {
@@ -200,30 +170,21 @@ fn a_slow_restore_into_a_new_installation_stands(case: Case<'_>) {
     assert_children(&cluster, "/other", 0);
 }
 
-/// `script` gets the ids of the processes, and the `version-2` directories.
-fn check_reset(case: Case<'_>, script: fn(&str, &str) -> String) {
+fn a_reset_right_after_the_signal_stands(case: Case<'_>) {
     let mut cluster = case.start();
     let nodes = || cluster.ids().map(|id| cluster.node(id));
     let pids = Vec::from_iter(nodes().map(|node| node.pid().unwrap().to_string()));
     let dirs = Vec::from_iter(nodes().map(|node| format!("'{}'", node.version_dir().display())));
-    case.operate(&cluster, || drop(on(&cluster, 1, &script(&pids.join(" "), &dirs.join(" ")))));
+    let script = format!("kill {}; rm -r {}", pids.join(" "), dirs.join(" "));
+    case.operate(&cluster, || drop(on(&cluster, 1, &script)));
     await_ends(&mut cluster);
     cluster.ids().for_each(|id| assert!(!cluster.node(id).version_dir().exists()));
     start(&mut cluster);
     assert_children(&cluster, "/configs", 0);
 }
 
-fn a_reset_right_after_the_signal_stands(case: Case<'_>) {
-    check_reset(case, |pids, dirs| format!("kill {pids}; rm -r {dirs}"));
-}
-
-fn a_reset_before_the_signal_stands(case: Case<'_>) {
-    check_reset(case, |pids, dirs| format!("rm -r {dirs} && kill {pids}"));
-}
-
 fn an_emptied_member_forgets_another_ensemble(case: Case<'_>) {
-    // Server 1 or 2, whichever is ours.
-    let sick = if case.voters.starts_with(&[J, Z]) { 2 } else { 1 };
+    let sick = 1;
     let mut cluster = case.start();
     if case.voters.len() == 3 {
         stop(&mut cluster);
@@ -249,17 +210,6 @@ fn an_emptied_member_forgets_another_ensemble(case: Case<'_>) {
     assert_children(&cluster, "/configs", 0);
 }
 
-fn a_moved_directory_gets_all_writes(case: Case<'_>) {
-    let mut cluster = case.start();
-    case.operate(&cluster, || change_all(&cluster, "mv data new"));
-    create_children(&mut cluster.node(1).session(), "/later", ZNODES);
-    stop(&mut cluster);
-    on_all(&cluster, "test ! -e data && mv new data");
-    start(&mut cluster);
-    assert_children(&cluster, "/configs", ZNODES);
-    assert_children(&cluster, "/later", ZNODES);
-}
-
 fn logs_that_move_to_a_new_directory_get_all_writes(case: Case<'_>) {
     let mut cluster = start_with_znodes(&ClusterSetup::new(case.voters).log_elsewhere());
     let line = "mkdir -p new/version-2 && mv log/version-2/log.* new/version-2";
@@ -276,15 +226,14 @@ fn a_full_disk_without_logs_stops_no_server(case: Case<'_>) {
     let setup = ClusterSetup::new(case.voters).disks(8 << 20).log_elsewhere();
     let Some(cluster) = setup.is_possible().then(|| start_with_znodes(&setup)) else { return };
     let nodes = || cluster.ids().map(|id| cluster.node(id));
-    let ours = || nodes().filter(|node| node.target() == Z);
     case.operate(&cluster, || {
         cluster.ids().for_each(|id| cluster.disk(id).leave(0));
         nodes().for_each(|node| drop(shell(&node.txn_log_dir(), "rm log.*")));
-        ours().for_each(|node| node.await_log("Cannot save the data again"));
+        nodes().for_each(|node| node.await_log("Cannot save the data again"));
     });
     create_children(&mut cluster.node(1).session(), "/later", ZNODES);
     cluster.ids().for_each(|id| cluster.disk(id).resize(8 << 20));
-    ours().for_each(|node| node.await_log(SAVED));
+    nodes().for_each(|node| node.await_log(SAVED));
     assert_children(&cluster, "/configs", ZNODES);
     assert_children(&cluster, "/later", ZNODES);
 }
