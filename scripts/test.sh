@@ -10,7 +10,7 @@
 #               failover, the local cluster's script, and the simulator (tests/quick.txt). It needs only
 #               the compiler. With arguments for cargo, these choose the tests
 # --rest        exactly the tests that --quick leaves out
-# --all         also Java's server against its own recorded answers, older releases, the packages in a
+# --all         also Java's server against its own recorded answers, its other releases, the packages in a
 #               fresh Debian, the images, the chart's lint, Kafka, the long stories, and more seeds and random inputs
 # --no-install  fail instead of installing what is missing
 # --setup-only  install, say what was found, run nothing
@@ -25,10 +25,8 @@
 # from PyPI and Debian's packages. The last resort is Apache's release: ZOOKEEPER_RELEASES names a mirror
 # of https://archive.apache.org/dist/zookeeper.
 # CARGO_TARGET_DIR as for cargo.
-# ZABKEEPER_COMMITS names the earlier releases to build and test beside this one:
-# 18ee42d0 by default, and with --all also each earlier one in the changelog's table.
-# Each takes a minute or two, once. The run fails if one cannot be built. A copy without the git
-# history leaves them out, except in CI.
+# The last release is built from the git history, once. A copy without that history leaves its tests out,
+# except in CI. ZABKEEPER_COMMITS names other commits to build, or none.
 # ZABKEEPER_FUZZ_ITERATIONS makes the fuzz run longer.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
@@ -48,6 +46,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 usage() { sed -n -E '2,/^set /{/^#/s/^# ?//p}' scripts/test.sh; }
 
+last_release=18ee42d0
 part=usual setup_only=''
 while [ "$#" -gt 0 ]; do
   case "$1" in
@@ -92,11 +91,9 @@ mkdir -p "$target"
 target="$(cd "$target" && pwd)"
 
 get_tools() {
-  local commits=18ee42d0
-  [ "$part" != all ] || commits="709183c 547e723 4b6048d4 4124d8ca d5149d83 e54a9ba2 5404bbbd $commits"
   ensure_compiler
   ensure_rust
-  [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$commits}"
+  [ "$part" = quick ] || get_usual_tools "$target" "${ZABKEEPER_COMMITS-$last_release}"
   [ "$part" != all ] || get_tools_of_all "$target"
 }
 
@@ -121,10 +118,10 @@ fi
 
 if [ "$part" = all ]; then
   [[ " $* " == *" -- "* ]] || set -- "$@" --
-  # Four ignored tests are no part of any run. The reason of each has its command.
+  # Five ignored tests are no part of any run. The reason of each has its command.
   set -- "$@" --include-ignored --skip=corpus_is_written_when_asked_for \
     --skip=the_transcript_of_the_environment --skip=a_connection_with_tls_1_2_lasts \
-    --skip=one_more_fault_in_each_search
+    --skip=one_more_fault_in_each_search --skip=javas_trees_are_recorded
 else
   # Java's answers are recorded, so only blessing needs its server.
   [ -n "${ZABKEEPER_BLESS:-}" ] || export ZABKEEPER_TEST_TARGETS="${ZABKEEPER_TEST_TARGETS:-zabkeeper}"

@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # The tests build an earlier release.
+          fetch-depth: 0 # The tests build the last release.
           persist-credentials: false
       - name: Prepare the container
         run: |

@@ -13,8 +13,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # "checks" has the advisories of the dependencies, which CI leaves out.
-        step: [checks, seeds, mutants]
+        include:
+          # CI leaves out the advisories of the dependencies.
+          - run: scripts/dev/check.sh
+          - run: scripts/simulate.sh --seeds 5000 --from "$(date +%s)0000"
+          - run: cargo test --locked --profile sim --test search -- --ignored
+          - run: scripts/dev/simulate-mutants.sh
+          - run: scripts/dev/compare-mutants.sh
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -23,7 +28,6 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # The check clones this repository.
           persist-credentials: false
       - run: chown -R root:root .
       - run: rustup component add rustfmt clippy
@@ -32,12 +36,7 @@ jobs:
           key: nightly-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/test.sh', 'scripts/lib/setup*.sh') }}
           path: |
             /usr/local/cargo/registry
-      - run: scripts/dev/check-release.sh --first-seed "$(date +%s)0000" ${{ matrix.step }}
-      - uses: actions/upload-artifact@v6
-        if: always() # A cancelled job needs its log too.
-        with:
-          name: ${{ matrix.step }}
-          path: target/check-release/*/*.log
+      - run: ${{ matrix.run }}
 
   newest-rust:
     runs-on: ubuntu-24.04

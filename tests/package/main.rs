@@ -41,7 +41,9 @@ static PACKAGES: LazyLock<PathBuf> = LazyLock::new(|| {
     let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages");
     let _ = fs::remove_dir_all(&output); // Packages of an earlier version, if there are any.
     let mut package = Command::new(source("scripts/package.sh"));
-    package.args(["--quick", "--binary", env!("CARGO_BIN_EXE_zabkeeper"), "--output"]);
+    let binary = std::env::var_os("ZABKEEPER_TEST_BINARY");
+    let binary = binary.unwrap_or(env!("CARGO_BIN_EXE_zabkeeper").into());
+    package.args(["--quick", "--binary"]).arg(binary).arg("--output");
     let made = package.arg(&output).env("ZABKEEPER_NO_INSTALL", "1").stdin(Stdio::null()).output();
     let made = made.unwrap();
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));

@@ -752,7 +752,7 @@ fn the_binary_is_named_by_either_variable() {
 fn scripts_explain_themselves_with_an_example() {
     let operator = Operator::new();
     let names = "zkServer zkServer-initialize zkEnv package compare-with-java bench-vs-java \
-                 lib/bench-common lib/java-common setup test-applications";
+                 lib/bench-common lib/java-common lib/setup test-applications";
     for name in names.split(' ') {
         let script = operator.script.with_file_name(format!("{name}.sh"));
         let outcome =
