@@ -22,6 +22,7 @@ pub mod request_source;
 pub mod requests;
 pub mod sessions;
 pub mod setup;
+pub mod slow;
 pub mod steadiness;
 pub mod sync_file;
 pub mod tls_link;

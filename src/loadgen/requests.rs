@@ -4,16 +4,33 @@
 use crate::client::request_frame;
 use crate::jute::Jute;
 use crate::proto::messages::{
-    CreateRequest, DeleteRequest, ExistsRequest, GetChildrenRequest, GetDataRequest,
-    SetDataRequest, SyncRequest,
+    CreateRequest, CreateTtlRequest, DeleteRequest, ExistsRequest, GetChildrenRequest,
+    GetDataRequest, SetDataRequest, SyncRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
-use crate::proto::{Acl, OpCode};
+use crate::proto::{Acl, CreateMode, OpCode};
 
 /// Digits of the number in a path.
 pub const DIGITS: usize = 8;
 /// The placeholder for the number while a request is encoded. It occurs nowhere else.
 const MARK: &str = "\u{1}\u{1}\u{1}\u{1}\u{1}\u{1}\u{1}\u{1}";
+/// An hour, so that no node expires during a run.
+const TTL_MS: i64 = 3_600_000;
+
+/// The kinds of nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum NodeKind {
+    /// Ordinary nodes.
+    Persistent,
+    /// They end with their session.
+    Ephemeral,
+    /// The server numbers them.
+    Sequential,
+    /// Containers without children.
+    Container,
+    /// They live for an hour. The server needs extendedTypesEnabled.
+    Ttl,
+}
 
 /// An encoded request with gaps for the xid and the node numbers.
 #[derive(Debug, Clone)]
@@ -41,7 +58,25 @@ impl Template {
 
     /// create of `parent/n<number>`.
     pub fn create(parent: &str, size: usize) -> Template {
-        Template::new(OpCode::Create, &create_record(marked(parent), size))
+        Template::create_of_kind(parent, size, NodeKind::Persistent)
+    }
+
+    /// The same for any kind of node.
+    pub fn create_of_kind(parent: &str, size: usize, kind: NodeKind) -> Template {
+        let record = create_record(marked(parent), size);
+        let (op, mode) = match kind {
+            NodeKind::Persistent => (OpCode::Create, CreateMode::Persistent),
+            NodeKind::Ephemeral => (OpCode::Create, CreateMode::Ephemeral),
+            NodeKind::Sequential => (OpCode::Create, CreateMode::PersistentSequential),
+            NodeKind::Container => (OpCode::CreateContainer, CreateMode::Container),
+            NodeKind::Ttl => {
+                let CreateRequest { path, data, acl, .. } = record;
+                let flags = CreateMode::PersistentWithTtl as i32;
+                let record = CreateTtlRequest { path, data, acl, flags, ttl: TTL_MS };
+                return Template::new(OpCode::CreateTtl, &record);
+            }
+        };
+        Template::new(op, &CreateRequest { flags: mode as i32, ..record })
     }
 
     /// delete of `parent/n<number>`.

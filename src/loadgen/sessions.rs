@@ -137,7 +137,7 @@ fn authenticate(link: &mut Link, server: &Endpoint, scratch: &mut Scratch) -> an
 }
 
 /// Waits for the next frame.
-fn read_frame(link: &mut Link, scratch: &mut Scratch) -> anyhow::Result<Vec<u8>> {
+pub fn read_frame(link: &mut Link, scratch: &mut Scratch) -> anyhow::Result<Vec<u8>> {
     let deadline = Instant::now() + OPEN_TIMEOUT;
     let mut answer = None;
     while answer.is_none() {

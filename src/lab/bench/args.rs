@@ -9,6 +9,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use super::security_args::SecurityArgs;
 use crate::common::config::client_options::{SERVERS, variable};
 use crate::common::text::duration::{DAY, MICROSECOND, MILLISECOND, SECOND, count_of, parse_in};
+use crate::loadgen::requests::NodeKind;
 use crate::loadgen::watch::WatchMode;
 
 /// Load generator for any ZooKeeper server.
@@ -78,7 +79,10 @@ pub enum Command {
     /// Break the connections of --sessions sessions at once, and come back with all of them; one session
     /// that is back counts as one operation.
     #[command(after_help = after_help("reconnect --sessions 1000"))]
-    Reconnect(LoadArgs),
+    Reconnect(ReconnectArgs),
+    /// Set data over slow links. Each session sends one request at a time, at a steady speed.
+    #[command(after_help = after_help("slow --size 100000 --bytes-per-second 50000"))]
+    Slow(SlowArgs),
     /// Connect and never finish the handshake of TLS, --sessions at a time; one connection that the
     /// server drops counts as one operation. For measuring another load meanwhile.
     #[command(after_help = after_help("unfinished --servers zk1:2281 --sessions 500"))]
@@ -196,6 +200,9 @@ pub struct LoadArgs {
 /// Options of `create`.
 #[derive(Debug, Clone, Args)]
 pub struct CreateArgs {
+    /// Kind of nodes.
+    #[arg(long, value_enum, default_value_t = NodeKind::Persistent)]
+    pub kind: NodeKind,
     /// Keep the tree's size constant: after this many creates, a session deletes its oldest node and
     /// creates one in turn. Each counts as an operation.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
@@ -268,6 +275,28 @@ pub struct IdleArgs {
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub watches: u32,
     /// Common options.
+    #[command(flatten)]
+    pub load: LoadArgs,
+}
+
+/// Options of `reconnect`.
+#[derive(Debug, Clone, Args)]
+pub struct ReconnectArgs {
+    /// Seconds between opening the last session and breaking the connections.
+    #[arg(long, default_value_t = 0.0, value_parser = seconds)]
+    pub pause: f64,
+    /// Common options.
+    #[command(flatten)]
+    pub load: LoadArgs,
+}
+
+/// Options of `slow`.
+#[derive(Debug, Clone, Args)]
+pub struct SlowArgs {
+    /// The speed of each session's link.
+    #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1..))]
+    pub bytes_per_second: u32,
+    /// Common options. All sessions set one node, and each has a thread and a window of 1.
     #[command(flatten)]
     pub load: LoadArgs,
 }

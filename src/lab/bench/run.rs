@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::args::{
     BenchArgs, ChildrenArgs, Command, CreateArgs, EchoArgs, EchoWorkload, IdleArgs, LoadArgs,
-    MixedArgs, MultiArgs, WatchArgs,
+    MixedArgs, MultiArgs, ReconnectArgs, SlowArgs, WatchArgs,
 };
 use super::argument_error::ArgumentError;
 use super::maintenance::maintenance;
@@ -27,9 +27,10 @@ use crate::loadgen::idle::IdleWorker;
 use crate::loadgen::load::LoadWorker;
 use crate::loadgen::reconnect::ReconnectWorker;
 use crate::loadgen::request_source::{Deletes, Numbers, RequestSource};
-use crate::loadgen::requests::{Template, node_path};
+use crate::loadgen::requests::{NodeKind, Template, node_path};
 use crate::loadgen::sessions::{OpenSession, lift_file_limit, open_sessions, set_watches};
 use crate::loadgen::setup::{self, Setup};
+use crate::loadgen::slow::SlowWorker;
 use crate::loadgen::sync_file::SyncFile;
 use crate::loadgen::unfinished::UnfinishedWorker;
 use crate::loadgen::usage::{Usage, machine_available_kb};
@@ -76,7 +77,8 @@ fn execute(command: &Command) -> anyhow::Result<bool> {
         Command::Connect(load) => (connect(load)?, &load.json),
         Command::Watch(args) => (watch(args)?, &args.load.json),
         Command::Idle(args) => (idle(args)?, &args.load.json),
-        Command::Reconnect(load) => (reconnect(load)?, &load.json),
+        Command::Reconnect(args) => (reconnect(args)?, &args.load.json),
+        Command::Slow(args) => (slow(args)?, &args.load.json),
         Command::Unfinished(load) => (unfinished(load)?, &load.json),
         Command::Echo(args) => (echo(args)?, &args.load.json),
         Command::Fdatasync(args) => (single::fdatasync(args)?, &args.json),
@@ -100,9 +102,13 @@ fn plain(template: Template) -> Requests {
 }
 
 fn create(args: &CreateArgs) -> anyhow::Result<Report> {
+    ensure!(
+        args.kind != NodeKind::Sequential || args.retain.is_none(),
+        ArgumentError("--retain does not go with sequential nodes")
+    );
     let size = args.load.size as usize;
     creates("create", &args.load, args.retain, |dir| {
-        (Template::create(dir, size), Template::delete(dir))
+        (Template::create_of_kind(dir, size, args.kind), Template::delete(dir))
     })
 }
 
@@ -357,7 +363,8 @@ fn watch_all(
     Ok(Watched { before, seconds: began.elapsed().as_secs_f64() })
 }
 
-fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
+fn reconnect(args: &ReconnectArgs) -> anyhow::Result<Report> {
+    let load = &args.load;
     ensure!(load.rate.is_none(), ArgumentError("--rate does not go with sessions that come back"));
     ensure!(
         !load.warmup.is_automatic,
@@ -369,12 +376,35 @@ fn reconnect(load: &LoadArgs) -> anyhow::Result<Report> {
     );
     let servers = load.security.servers(&load.servers)?;
     let sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
+    std::thread::sleep(Duration::try_from_secs_f64(args.pause)?);
     let workers = deal(sessions, load.threads)
         .into_iter()
         .map(|sessions| ReconnectWorker { sessions, servers: servers.clone() });
     let control = Control::start(Duration::ZERO, Duration::ZERO, Some(load.sessions.into()));
     let measured = control.run(workers, ReconnectWorker::run, monitoring(load))?;
     Ok(Report::new(parameters("reconnect", load), "sessions back", measured))
+}
+
+fn slow(args: &SlowArgs) -> anyhow::Result<Report> {
+    let load = &LoadArgs { window: 1, nodes: 1, threads: args.load.sessions, ..args.load.clone() };
+    ensure!(load.rate.is_none(), ArgumentError("--rate does not go with slow links"));
+    let servers = load.security.servers(&load.servers)?;
+    with_setup(load, &servers, "slow", |setup| {
+        setup.create_nodes(1, 0)?;
+        setup::catch_up(&servers, load.session_timeout)?;
+        let mut request = Vec::new();
+        Template::set(setup.dir(), load.size as usize).append(&mut request, 1, 0, 1);
+        let sessions = open_sessions(&servers, load.sessions as usize, load.session_timeout)?;
+        let workers = sessions.into_iter().map(|session| SlowWorker {
+            link: session.link,
+            request: request.clone(),
+            bytes_per_second: args.bytes_per_second,
+        });
+        let measured = start(load)?.run(workers, SlowWorker::run, monitoring(load))?;
+        let mut report = Report::new(parameters("slow", load), "ops", measured);
+        report.parameters.push(("bytes_per_second", json!(args.bytes_per_second)));
+        Ok(report)
+    })
 }
 
 fn unfinished(load: &LoadArgs) -> anyhow::Result<Report> {
@@ -549,15 +579,12 @@ mod tests {
 
     fn check_echo(line: &str) {
         let sessions = if line.contains("--sessions") { "" } else { "--sessions 4" };
-        let measure = |seconds: f64| {
-            let line = format!("{line} {sessions} --warmup 0 --duration {seconds} --json -");
-            let args = BenchArgs::parse_from_bench(line.split_whitespace().map(OsString::from));
-            let Command::Echo(echo_args) = args.unwrap().command else { panic!() };
-            echo(&echo_args).unwrap().outcome
-        };
-        // On a busy disk one sync may outlast a short run.
-        let outcome = [0.1, 1.0, 20.0].into_iter().map(measure).find(|it| it.completed > 0);
-        assert_eq!(outcome.expect(line).trouble(), None, "{line}");
+        let line = format!("{line} {sessions} --count 40 --json -");
+        let args = BenchArgs::parse_from_bench(line.split_whitespace().map(OsString::from));
+        let Command::Echo(echo_args) = args.unwrap().command else { panic!() };
+        let outcome = echo(&echo_args).unwrap().outcome;
+        assert_eq!(outcome.trouble(), None, "{line}");
+        assert!(outcome.completed >= 40, "{line}: {}", outcome.completed);
     }
 
     #[test]
@@ -570,7 +597,7 @@ mod tests {
         check_echo("echo --window 1 --threads 2");
         check_echo("echo --rate 1000");
         check_echo("echo --rate 1000 --window 0 --workload create");
-        check_echo("echo --count 1000 --workload set");
+        check_echo("echo --workload set");
         check_echo("echo --workload connect");
         check_echo("echo --workload watch");
         check_echo("echo --workload watch --one-thread");

@@ -114,3 +114,35 @@ fn the_load_for_pauses_outlasts_a_leader_and_counts_each_request() {
     // A client of the leader waits for 20 ms before it tries the next server.
     assert!(timeline.iter().any(|it| it["longest_us"].as_u64() >= Some(20_000)), "{report}");
 }
+
+#[test]
+fn slow_links_and_each_kind_of_node_reach_the_tree() {
+    let setup = ClusterSetup::new(&[Zabkeeper]).conf("extendedTypesEnabled=true");
+    let cluster = Cluster::start(&setup);
+    let server = cluster.node(1).addr().to_string();
+    // The directory of a run, and the names in it.
+    let nodes_after = |workload: &str, root: &str, parent: &str| {
+        let line = format!("bench {workload} --count 2 --sessions 1 --keep --root {root}");
+        let mut bench = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
+        let output = bench.args(line.split(' ')).args(["--servers", &server]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let mut zk = cluster.node(1).session();
+        let dir = format!("{root}/{}{parent}", zk.children(root, false).unwrap().remove(0));
+        let mut names = zk.children(&dir, false).unwrap();
+        names.sort();
+        (dir, names)
+    };
+    let (dir, names) = nodes_after("slow --size 3000 --bytes-per-second 20000", "/slow", "");
+    let stat = cluster.node(1).session().get(&format!("{dir}/{}", names[0]), false).unwrap().1;
+    assert_eq!((stat.version, stat.data_length), (2, 3000));
+    for (kind, expected) in [
+        ("ephemeral", ""),
+        ("sequential", "n000000000000000000 n000000010000000001"),
+        ("container", "n00000000 n00000001"),
+        ("ttl", "n00000000 n00000001"),
+    ] {
+        let (_, names) =
+            nodes_after(&format!("create --kind {kind}"), &format!("/{kind}"), "/s0000");
+        assert_eq!(names.join(" "), expected, "{kind}");
+    }
+}
