@@ -17,8 +17,6 @@ ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 # shellcheck source=scripts/zkEnv.sh
 . "$ZOOBINDIR/zkEnv.sh" || exit 2
 
-has_cluster_command() { "$ZABKEEPER_BIN" cluster --help >/dev/null 2>&1; }
-
 install_java() (
   if ! is_source_tree; then
     if [ -n "${ZOOKEEPER_HOME:-}${ZK_JAVA:-}" ]; then
@@ -49,17 +47,7 @@ if [ -n "$install" ]; then
 fi
 
 require_binary || exit 1
-nodes_binary="$ZABKEEPER_BIN"
-# The nodes may run a release from before this command. Then the usual binary manages them.
-if ! has_cluster_command; then
-  unset ZABKEEPER_BIN ZABKEEPER
-  ZABKEEPER_NO_INSTALL=named require_binary || exit 1
-  if ! has_cluster_command; then
-    echo "Error: $ZABKEEPER_BIN has no command \"cluster\": build or install a newer one." >&2
-    exit 1
-  fi
-fi
 
 # java.env need not export these.
-export ZK_JAVA ZOOKEEPER_HOME JAVA_HOME JAVA_OPTS
-exec env "ZABKEEPER_BIN=$nodes_binary" "$ZABKEEPER_BIN" cluster "$@"
+export ZABKEEPER_BIN ZK_JAVA ZOOKEEPER_HOME JAVA_HOME JAVA_OPTS
+exec "$ZABKEEPER_BIN" cluster "$@"

@@ -28,13 +28,13 @@ const LAYERS: &[(&str, &str)] = &[
     ("store/auth", ""),
     ("lab/workload", ""),
     ("lab/trace", ""),
-    ("lab/ensemble", ""),
+    ("lab/ensemble", "trace"),
     ("lab/cluster", "trace ensemble"),
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),
     ("lab/bench", "fault"),
-    ("lab/compare", "trace ensemble cluster fault"),
-    ("lab/rehearse", "cluster fault compare"),
+    ("lab/compare", "trace ensemble fault"),
+    ("lab/rehearse", "ensemble fault compare"),
 ];
 
 /// Longer than this, a file asks to be split.
@@ -62,7 +62,7 @@ const UNSAFE_ALLOWED: [&str; 10] = [
 const SOCKETS_ALLOWED: [&str; 6] = [
     "src/base/common/net/wire.rs",
     "src/quorum/election/listener.rs",
-    "src/lab/cluster/relay.rs",
+    "src/lab/ensemble/relay/",
     "src/lab/compare/recording/proxy.rs",
     "src/lab/fault/proxy.rs",
     "src/loadgen/",

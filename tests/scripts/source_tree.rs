@@ -80,8 +80,7 @@ fn a_script_that_was_given_a_binary_installs_no_rust() {
     let package = r#"RUST_VERSION=1.0 scripts/package.sh --quick --binary "$PRODUCT""#;
     assert!(tree.shell(package, 0).contains("left out: the licences of the crates"));
     tree.shell(&format!("CI=true {package}"), 1);
-    // This binary has no command `cluster`. One that is installed on this machine may stand in.
-    tree.shell("RUST_VERSION=1.0 ZABKEEPER=/bin/false scripts/zkCluster.sh --help || true", 0);
+    tree.shell("RUST_VERSION=1.0 ZABKEEPER=/bin/false scripts/zkCluster.sh --help", 1);
     let calls = tree.calls();
     assert!(calls.lines().all(|call| call == "rustc --version"), "{calls}");
 }

@@ -46,7 +46,7 @@ impl Target {
     pub fn command(self, conf: &Path, properties: &[String]) -> Command {
         let mut setup = for_tests(&Setup::default());
         setup.properties.extend_from_slice(properties);
-        self.implementation().command(conf, &setup)
+        self.implementation().command(conf, &setup.jvm, &setup.properties)
     }
 }
 

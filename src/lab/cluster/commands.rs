@@ -15,13 +15,13 @@ use super::lifecycle::Pace;
 use super::members::Members;
 use super::model::{Cluster, NodeId, connect_string};
 use super::probe::{Probe, active};
-use super::quoting::java_tool_options;
 use super::status::Status;
 use super::trace_files::mark;
-use super::{credentials, lifecycle, network, relay, relay_control, trace};
+use super::{credentials, lifecycle, network, relay_control, relay_process, trace};
 use crate::common::config::client_options::OF_AN_ENSEMBLE;
 use crate::common::os::console;
 use crate::ensemble::detached::{detach, own_binary};
+use crate::ensemble::quoting::java_tool_options;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -108,7 +108,7 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             let healed = Cluster { sides: Vec::new(), ..cluster.clone() };
             set_partition(dir, &healed, wait.timeout()).map(done)
         }),
-        Command::Relay => relay::run(&relay_control::folder(dir)).map(done),
+        Command::Relay => relay_process::run(&relay_control::folder(dir)).map(done),
         Command::Detach { program, arguments } => Err(detach(&program, &arguments).into()),
     }
 }

@@ -1,37 +1,28 @@
 //! Finds the programs of nodes, makes their folders, and starts them.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use super::directory::{self, Directory};
 use super::error::{Result, at, refused};
-use super::java::{JavaServer, find_program, variable};
 use super::model::{Cluster, Kind, Node, NodeId};
 use super::{conf, credentials, network, ports, relay_control, trace_files};
-use crate::ensemble::detached::own_binary;
-use crate::ensemble::write_myid;
+use crate::ensemble::relay::write_hosts;
+use crate::ensemble::{Implementation, JavaServer, find_program, variable, write_myid};
 
 /// A node that is ready to start.
 #[derive(Debug)]
 pub(super) struct Launch {
     /// The node as it will be after its start.
     pub node: Node,
-    server: Server,
-}
-
-#[derive(Debug, Clone)]
-enum Server {
-    Zabkeeper(PathBuf),
-    Java(JavaServer),
+    server: Implementation,
 }
 
 /// Finds the programs of these nodes. Refuses those that are missing or do not suit the cluster.
 /// Changes nothing.
 pub(super) fn prepare(dir: &Directory, cluster: &Cluster, ids: &[NodeId]) -> Result<Vec<Launch>> {
     let (mut launches, mut after) = (Vec::new(), cluster.clone());
-    let mut found: BTreeMap<_, (Server, bool)> = BTreeMap::new();
+    let mut found: BTreeMap<_, (Implementation, bool)> = BTreeMap::new();
     for id in ids {
         let node = cluster.node(*id)?;
         let key = (node.kind == Kind::Java).then_some(&node.java_home);
@@ -42,8 +33,8 @@ pub(super) fn prepare(dir: &Directory, cluster: &Cluster, ids: &[NodeId]) -> Res
         };
         found.insert(key, (server.clone(), has_own_address));
         let release = match &server {
-            Server::Zabkeeper(_) => None,
-            Server::Java(java) => java.release(),
+            Implementation::Zabkeeper { .. } => None,
+            Implementation::Java(java) => java.release(),
         };
         let node = Node { release, has_own_address, ..node.clone() };
         after.update(&node);
@@ -84,10 +75,10 @@ pub(super) fn start(dir: &Directory, cluster: &mut Cluster, launches: &[Launch])
 }
 
 /// The server of a node, and whether it gets an address of its own.
-fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Server, bool)> {
+fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Implementation, bool)> {
     if node.kind == Kind::Java {
         let java = JavaServer::find(node.java_home.as_deref())?;
-        if let Some(lack) = java.lack(cluster) {
+        if let Some(lack) = java.lack(cluster.has_tls, cluster.has_sasl) {
             return Err(refused(lack));
         }
         if !dir.path().is_ascii() {
@@ -95,33 +86,21 @@ fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Serve
             return Err(refused("Java's server needs a --dir whose name is ASCII"));
         }
         let has_own_address = cluster.has_relay && java.reads_hosts_file()?;
-        return Ok((Server::Java(java), has_own_address));
+        return Ok((Implementation::Java(java), has_own_address));
     }
-    let own = own_binary()?;
     let Some(name) = variable("ZABKEEPER_BIN") else {
-        return Ok((Server::Zabkeeper(own), cluster.has_relay));
+        return Ok((Implementation::this_binary()?, cluster.has_relay));
     };
     let binary = find_program(&name);
     let binary = binary.ok_or_else(|| refused(format!("ZABKEEPER_BIN: cannot run {name}")))?;
-    // The hosts file came with this command.
-    let reads_hosts_file = || {
-        let help = Command::new(&binary).args(["cluster", "--help"]).stdin(Stdio::null()).output();
-        help.is_ok_and(|help| help.status.success())
-    };
-    let is_own = fs::canonicalize(&binary).is_ok_and(|binary| binary == own);
-    let has_own_address = cluster.has_relay && (is_own || reads_hosts_file());
-    Ok((Server::Zabkeeper(binary), has_own_address))
+    Ok((Implementation::Zabkeeper { binary }, cluster.has_relay))
 }
 
 fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -> Result {
     let folder = dir.node(node.id);
     let mut flags = Vec::new();
     if node.has_own_address {
-        let (hosts, machine) = (folder.join("hosts"), rustix::system::uname());
-        directory::write(
-            &hosts,
-            &network::hosts_file(network::address(node), &machine.nodename().to_string_lossy()),
-        )?;
+        let hosts = write_hosts(&folder, network::address(node))?;
         flags.push(format!("-Djdk.net.hosts.file={}", hosts.display()));
     }
     if cluster.has_sasl {
@@ -140,8 +119,8 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
     let conf = folder.join("zoo.cfg");
     let member = dir.member(node.id);
     Ok(match server {
-        Server::Java(java) => member.spawn(&java.command(&conf, &flags)),
-        Server::Zabkeeper(binary) => {
+        Implementation::Java(java) => member.spawn(&java.command(&conf, &flags)),
+        Implementation::Zabkeeper { binary } => {
             member.spawn(Command::new(binary).arg("server").arg(conf).args(flags))
         }
     }?)

@@ -11,7 +11,6 @@ mod conf;
 mod credentials;
 mod directory;
 mod error;
-mod java;
 mod launch;
 mod lifecycle;
 mod members;
@@ -20,10 +19,9 @@ mod network;
 mod plan;
 mod ports;
 mod probe;
-mod quoting;
 mod reconfig;
-mod relay;
 mod relay_control;
+mod relay_process;
 mod roll;
 mod status;
 mod trace;
@@ -35,11 +33,6 @@ use std::process::ExitCode;
 
 use args::CommandLine;
 use directory::Directory;
-pub use java::JavaServer;
-pub(crate) use java::find_program;
-pub(crate) use model::Release;
-pub(crate) use network::{Route, hosts_file};
-pub(crate) use relay::Relay;
 
 /// The syntax, for completions.
 #[must_use]

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::error::{Result, refused};
+use crate::ensemble::Release;
 
 pub(super) type NodeId = u16;
 
@@ -65,10 +66,6 @@ pub(super) enum Kind {
     Zabkeeper,
     Java,
 }
-
-/// A version of Apache ZooKeeper.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Release(pub u16, pub u16, pub u16);
 
 /// The content of `cluster.json`.
 #[derive(Default, Serialize, Deserialize)]
@@ -214,14 +211,6 @@ impl Role {
     }
 }
 
-impl Release {
-    /// Reads the start of a text such as `3.9.4.jar` or `3.5.4-beta`.
-    pub(super) fn parse(text: &str) -> Option<Release> {
-        let mut numbers = text.split(['.', '-', ',']).map(|number| number.parse().ok());
-        Some(Release(numbers.next()??, numbers.next()??, numbers.next()??))
-    }
-}
-
 impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -237,12 +226,6 @@ impl fmt::Display for Kind {
             Kind::Zabkeeper => "zabkeeper",
             Kind::Java => "java",
         })
-    }
-}
-
-impl fmt::Display for Release {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.0, self.1, self.2)
     }
 }
 

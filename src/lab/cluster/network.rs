@@ -1,32 +1,14 @@
 //! Which address each node has, which ways lead through the relay, and which of them a partition cuts.
 //!
-//! After a reconfiguration all members share one text of addresses, so that text cannot tell the
-//! callers apart. Their name lookup can: every member's host is `localhost`, and each node has a
-//! hosts file (`-Djdk.net.hosts.file`) in which that is a loopback address of its own. Node 1 listens
-//! on 127.1.0.1, and it also looks for node 2 on 127.1.0.1, at node 2's port. There the relay listens,
-//! and forwards to 127.1.0.2. So the relay knows both ends of a connection without reading it, which
-//! keeps TLS and SASL intact.
-//!
-//! A node that cannot read a hosts file (Java 8, zabkeeper 0.1.0) stays on 127.0.0.1.
+//! A node that cannot read a hosts file, as on Java 8, stays on 127.0.0.1.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 
 use super::error::{Result, refused};
-use super::model::{Cluster, Node, NodeId, Release, list};
-
-/// A way through the relay: one line of its file of routes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Route {
-    pub listen: SocketAddrV4,
-    pub target: SocketAddrV4,
-    /// Whether the target is a quorum port, which opens only after an election.
-    pub is_quorum: bool,
-    pub is_cut: bool,
-    /// The caller and the target, if the relay decodes their messages.
-    pub traced: Option<(NodeId, NodeId)>,
-}
+use super::model::{Cluster, Node, NodeId, list};
+use crate::ensemble::Release;
+use crate::ensemble::relay::Route;
 
 /// The address of a node's quorum and election ports.
 pub(super) fn address(node: &Node) -> Ipv4Addr {
@@ -39,25 +21,15 @@ pub(super) fn member_host(cluster: &Cluster) -> &'static str {
     if cluster.has_relay { "localhost" } else { "127.0.0.1" }
 }
 
-/// The hosts file of a node. A JVM also looks up the name of its machine.
-pub(crate) fn hosts_file(address: Ipv4Addr, machine: &str) -> String {
-    let mut text = format!("{address} localhost\n");
-    if !machine.eq_ignore_ascii_case("localhost") {
-        text += &format!("127.0.0.1 {machine}\n");
-    }
-    text
-}
-
 /// All ways through the relay.
 pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
     let mut routes = BTreeMap::new();
     for (from, to) in pairs(cluster).filter(|(from, to)| address(from) != address(to)) {
-        for (port, is_quorum) in [(to.quorum_port, true), (to.election_port, false)] {
-            let listen = SocketAddrV4::new(address(from), port);
-            let target = SocketAddrV4::new(address(to), port);
-            let is_cut = are_separated(cluster, from, to);
-            let traced = cluster.is_traced.then_some((from.id, to.id));
-            routes.insert(listen, Route { listen, target, is_quorum, is_cut, traced });
+        let is_cut = are_separated(cluster, from, to);
+        let traced = cluster.is_traced.then_some((from.id, to.id));
+        for route in Route::between(address(from), address(to), [to.quorum_port, to.election_port])
+        {
+            routes.insert(route.listen, Route { is_cut, traced, ..route });
         }
     }
     routes.into_values().collect()
@@ -85,9 +57,7 @@ pub(super) fn check_partition(cluster: &Cluster) -> Result {
         }
         let both = format!("nodes {} and {} cannot be on different sides", low.id, high.id);
         if address(low) == address(high) {
-            return Err(refused(format!(
-                "{both}: neither runs on Java 9 or later, or on zabkeeper 0.2.0 or later"
-            )));
+            return Err(refused(format!("{both}: both run on Java 8, which reads no hosts file")));
         }
         if let Some(release) = release_that_is_called_directly(low) {
             return Err(refused(format!(
@@ -121,7 +91,7 @@ pub(super) fn trace_gaps(cluster: &Cluster) -> Vec<String> {
     if sharing.len() > 1 {
         gaps.push(format!(
             "nodes {} share an address, so the trace lacks the messages between them, and may take \
-             one for another; use Java 9 or later, and zabkeeper 0.2.0 or later",
+             one for another; use Java 9 or later",
             list(&sharing)
         ));
     }
@@ -164,31 +134,6 @@ fn pairs(cluster: &Cluster) -> impl Iterator<Item = (&Node, &Node)> {
 
 fn are_separated(cluster: &Cluster, one: &Node, other: &Node) -> bool {
     cluster.sides.iter().any(|side| side.contains(&one.id) != side.contains(&other.id))
-}
-
-impl Route {
-    pub(super) fn parse(line: &str) -> Option<Route> {
-        let mut cells = line.split(' ');
-        Some(Route {
-            listen: cells.next()?.parse().ok()?,
-            target: cells.next()?.parse().ok()?,
-            is_quorum: cells.next()? == "quorum",
-            is_cut: cells.next()? == "cut",
-            traced: match cells.next() {
-                Some(from) => Some((from.parse().ok()?, cells.next()?.parse().ok()?)),
-                None => None,
-            },
-        })
-    }
-}
-
-impl fmt::Display for Route {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let port = if self.is_quorum { "quorum" } else { "election" };
-        let state = if self.is_cut { "cut" } else { "open" };
-        write!(f, "{} {} {port} {state}", self.listen, self.target)?;
-        self.traced.map_or(Ok(()), |(from, to)| write!(f, " {from} {to}"))
-    }
 }
 
 #[cfg(test)]

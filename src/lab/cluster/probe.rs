@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use super::directory::Directory;
 use super::error::{Result, failed};
-use super::model::{Cluster, Node, NodeId, Release, Role};
+use super::model::{Cluster, Node, NodeId, Role};
 use super::{credentials, plan, relay_control};
 use crate::client::{Endpoint, Security, four_letter_word};
 use crate::common::net::net_utils::HostPort;
+use crate::ensemble::Release;
 use crate::status::survey::Survey;
 use crate::status::verdict::{Ensemble, srvr_field};
 

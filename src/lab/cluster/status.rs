@@ -11,10 +11,10 @@ use super::directory::Directory;
 use super::error::Result;
 use super::model::{Cluster, Kind, Node, connect_string};
 use super::probe::{NodeState, Probe};
-use super::quoting::for_jvm;
 use super::{network, relay_control};
 use crate::common::net::wire::Wire;
 use crate::common::text::shell::quote_text;
+use crate::ensemble::quoting::for_jvm;
 
 /// The columns: the head, the key in JSON, and the least width.
 const COLUMNS: [(&str, &str, usize); 11] = [

@@ -69,13 +69,6 @@ pub(super) fn set_recording(dir: &Directory, old: &Cluster, is_traced: bool) -> 
     network::check_traceable(old)?;
     let cluster = Cluster { is_traced, ..old.clone() };
     relay_control::reconcile(dir, &cluster)?;
-    let has_file = relay_control::folder(dir).join(MESSAGES).exists();
-    if is_traced && !has_file && relay_control::find(dir).is_some() {
-        return Err(failed(
-            "the running relay does not record, as with zabkeeper 0.4 and earlier: run `stop`, \
-             and then `start --trace`",
-        ));
-    }
     dir.save(&cluster)?;
     Ok(cluster)
 }

@@ -1,7 +1,14 @@
-//! A member's line in a configuration.
+//! The members' lines in a configuration.
 
 use std::fmt;
+use std::fs;
+use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::member::{Member, write_myid};
+use crate::common::net::reserved_port::Port;
 
 /// A member as the others know it. It is displayed as `server.N=...`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,5 +51,59 @@ impl fmt::Display for Peer {
         let addresses = Vec::from_iter(self.hosts.iter().map(address));
         write!(f, "server.{}={}", self.id, addresses.join("|"))?;
         self.client.map_or(Ok(()), |client| write!(f, ";{client}"))
+    }
+}
+
+/// The members of an ensemble, as a configuration names them.
+#[derive(Debug, Clone, Default)]
+pub struct Peers {
+    pub peers: Vec<Peer>,
+    /// Reserved for as long as a member may start again.
+    _ports: Arc<Vec<Port>>,
+}
+
+impl Peers {
+    /// Members whose ports the caller has chosen.
+    pub fn of(peers: impl IntoIterator<Item = Peer>) -> Peers {
+        Peers { peers: peers.into_iter().collect(), ..Peers::default() }
+    }
+
+    /// Members at free ports of one host. The voters have the ids from 1, and the observers the next.
+    pub fn claim(host: &str, voters: u16, observers: u16) -> io::Result<Peers> {
+        let mut peers = Vec::new();
+        let mut ports = Vec::new();
+        for id in 1..=voters + observers {
+            let claimed = [Port::claim()?, Port::claim()?];
+            let voter = Peer::voter(id, host, claimed.each_ref().map(Port::number));
+            peers.push(Peer { is_observer: id > voters, ..voter });
+            ports.extend(claimed);
+        }
+        Ok(Peers { peers, _ports: Arc::new(ports) })
+    }
+
+    pub fn peer(&self, id: u16) -> Option<&Peer> {
+        self.peers.iter().find(|peer| peer.id == id)
+    }
+
+    /// The lines `server.N=...`.
+    pub fn lines(&self) -> Vec<String> {
+        self.peers.iter().map(Peer::to_string).collect()
+    }
+
+    /// Creates a stopped member in `dir`. Its `zoo.cfg` has the lines of `settings`, and then the
+    /// members. `settings` must name `data_dir`.
+    pub fn create_member(
+        &self,
+        id: u16,
+        dir: &Path,
+        data_dir: &Path,
+        settings: &str,
+    ) -> io::Result<Member> {
+        fs::create_dir_all(dir)?;
+        write_myid(data_dir, id)?;
+        let member = Member::in_dir(dir);
+        let lines = String::from_iter(self.peers.iter().map(|peer| format!("{peer}\n")));
+        fs::write(member.conf_path(), format!("{}\n{lines}", settings.trim_end()))?;
+        Ok(member)
     }
 }

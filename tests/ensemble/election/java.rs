@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use zabkeeper::ensemble::{Ensemble, Member};
+use zabkeeper::ensemble::{Member, Peers};
 
 use super::*;
 use crate::support::server::{Target, four_letter_word, java_home};
@@ -38,8 +38,7 @@ impl JavaMember {
             data.display()
         );
         // The lines of the members are in `config`, which our peers read too.
-        let server =
-            Ensemble::default().create_member(sid as u16, dir.path(), &data, &text).unwrap();
+        let server = Peers::default().create_member(sid as u16, dir.path(), &data, &text).unwrap();
         let mut member = JavaMember { sid, network, server, _dir: dir };
         member.spawn();
         Some(member)

@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::common::net::reserved_port::Port;
-use zabkeeper::ensemble::{Ensemble, Member, Peer};
+use zabkeeper::ensemble::{Member, Peer, Peers};
 use zabkeeper::proto::Zxid;
 
 use crate::harness::netns::{Host, Hosts};
@@ -290,7 +290,7 @@ impl Cluster {
             for line in &self.setup.conf {
                 text.push_str(&format!("{line}\n"));
             }
-            let ensemble = Ensemble::of(self.nodes.iter().map(|other| {
+            let ensemble = Peers::of(self.nodes.iter().map(|other| {
                 let [quorum_port, election_port] = addresses
                     .iter()
                     .find(|(pair, _)| *pair == (node.id, other.id))

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use zabkeeper::compare::launch::{Implementation, Setup};
+use zabkeeper::compare::launch::Implementation;
 
 use crate::support::server::{REFERENCE_VERSION, Target, java_command, java_home};
 use crate::support::skip::skip_unless_required;
@@ -61,8 +61,7 @@ impl Release {
         match self.target {
             Target::Java => self.java_command(conf, properties),
             Target::Zabkeeper => {
-                let setup = Setup { properties: properties.to_vec(), ..Setup::default() };
-                Implementation::Zabkeeper { binary: self.binary() }.command(conf, &setup)
+                Implementation::Zabkeeper { binary: self.binary() }.command(conf, &[], properties)
             }
         }
     }

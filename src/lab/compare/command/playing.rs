@@ -14,7 +14,7 @@ use crate::compare::launch::Implementation;
 use crate::compare::launch::side_spec::ServerSpec;
 use crate::compare::protocol::Mode;
 use crate::compare::story::{Programs, Run, Side, Story, claim_ensemble, play};
-use crate::ensemble::Ensemble;
+use crate::ensemble::Peers;
 
 /// The default deadline of a step.
 pub(super) const TIMEOUT_S: f64 = 60.0;
@@ -34,7 +34,7 @@ pub(super) struct Playing<'a> {
     story: &'a Story,
     reference: &'a Implementation,
     /// Behind the relay all runs have the same ports, so that their messages can be compared.
-    shared: Option<Ensemble>,
+    shared: Option<Peers>,
     networks: u8,
     rounds: u8,
 }

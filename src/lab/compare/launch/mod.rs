@@ -8,22 +8,20 @@ pub mod protection;
 pub mod side;
 pub mod side_spec;
 
-use std::fmt;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::client::{Endpoint, Security, four_letter_word};
-use crate::cluster::JavaServer;
 use crate::common::net::reserved_port::Port;
 use crate::common::text::properties::escape_value;
-pub use crate::ensemble::process;
-use crate::ensemble::{Ensemble, Member, write_myid};
+pub use crate::ensemble::{Implementation, process};
+use crate::ensemble::{Member, Peers, write_myid};
 use crate::status::verdict::srvr_field;
 pub use error::LaunchError;
 use protection::Protection;
@@ -45,86 +43,6 @@ const STOP_MAX: Duration = Duration::from_secs(20);
 /// What an isolated server still needs to find its programs and files.
 const KEPT_VARIABLES: [&str; 5] = ["PATH", "JAVA_HOME", "LD_LIBRARY_PATH", "LANG", "LC_ALL"];
 
-/// The kind of server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Implementation {
-    /// Apache ZooKeeper.
-    Java(JavaServer),
-    /// The binary of this package.
-    Zabkeeper { binary: PathBuf },
-}
-
-impl fmt::Display for Implementation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Implementation::Java(_) => "java",
-            Implementation::Zabkeeper { .. } => "zabkeeper",
-        })
-    }
-}
-
-impl Implementation {
-    /// Java's release in `ZOOKEEPER_HOME`.
-    #[cfg(any(test, feature = "testing"))]
-    pub fn java_from_environment() -> Result<Implementation, LaunchError> {
-        let home = std::env::var_os("ZOOKEEPER_HOME")
-            .ok_or_else(|| LaunchError::Missing("ZOOKEEPER_HOME is not set".into()))?;
-        Implementation::java(Some(Path::new(&home)))
-    }
-
-    /// Java's release in `home`, or else the one that `zabkeeper cluster` would find.
-    pub fn java(home: Option<&Path>) -> Result<Implementation, LaunchError> {
-        let found = JavaServer::find(home.map(Path::to_string_lossy).as_deref());
-        // The option that names a release differs between the commands.
-        let missing = |why: String| LaunchError::Missing(why.replace("--java IDS=", "java:"));
-        found.map(Implementation::Java).map_err(|error| missing(error.to_string()))
-    }
-
-    /// The release: Java's from the name of the server's jar, zabkeeper's from its binary.
-    pub fn version(&self) -> Option<String> {
-        match self {
-            Implementation::Java(java) => java.release().map(|release| release.to_string()),
-            Implementation::Zabkeeper { binary } => {
-                let output = Command::new(binary).arg("version").output().ok()?;
-                Some(release_of(str::from_utf8(&output.stdout).ok()?.split_once("version ")?.1))
-            }
-        }
-    }
-
-    /// This program's own binary.
-    pub fn this_binary() -> Result<Implementation, LaunchError> {
-        let binary = std::env::current_exe()
-            .map_err(|e| LaunchError::Io("the path of this program".into(), e))?;
-        Ok(Implementation::Zabkeeper { binary })
-    }
-
-    /// The command that starts a server with this configuration file, and with the settings of
-    /// `setup` that the file cannot have.
-    pub fn command(&self, conf: &Path, setup: &Setup) -> Command {
-        let defines = setup.properties.iter().map(|property| format!("-D{property}"));
-        match self {
-            Implementation::Java(java) => {
-                let flags = archive_flag().into_iter().chain(setup.jvm.clone()).chain(defines);
-                java.command_with(JVM_OPTIONS, conf, &Vec::from_iter(flags))
-            }
-            Implementation::Zabkeeper { binary } => {
-                let mut zabkeeper = Command::new(binary);
-                zabkeeper.arg("server").arg(conf).args(defines);
-                zabkeeper
-            }
-        }
-    }
-}
-
-/// The release in a version line: zabkeeper's own with its commit, or else Java's.
-fn release_of(line: &str) -> String {
-    let (text, end) = match line.split_once("-zabkeeper-") {
-        Some((_, own)) => (own, ','),
-        None => (line, '-'),
-    };
-    text.chars().take_while(|c| ![',', end].contains(c)).collect()
-}
-
 const LOG4J_FILE: &str = "log4j2.properties";
 /// The level and the layout of the `logback.xml` in Apache's releases.
 const LOG4J_SETTINGS: &str = "\
@@ -136,29 +54,12 @@ rootLogger.level = info
 rootLogger.appenderRef.console.ref = console
 ";
 
-/// For a fast start. No comparison runs for so long that a better compiler would pay.
-const JVM_OPTIONS: &str = "-Xmx512m -Xshare:auto -XX:+UseSerialGC -XX:TieredStopAtLevel=1";
-
-/// Further options of the JVM for members that start often. The first two keep the JVM's files out of
-/// /tmp. The others save time at its start.
-pub(crate) const QUICK_START: [&str; 5] = [
-    "-XX:-UsePerfData",
-    "-Djava.io.tmpdir=.",
-    "-XX:+UnlockDiagnosticVMOptions",
-    "-XX:-BytecodeVerificationRemote",
-    "-Dlog4j2.disableJmx=true",
-];
-
-/// The archive of the server's classes that `scripts/test.sh` makes.
-fn archive_flag() -> Option<String> {
-    let archive = std::env::var("ZABKEEPER_JAVA_ARCHIVE").ok()?;
-    Some(format!("-XX:SharedArchiveFile={archive}"))
-}
-
 /// `java` with ZooKeeper's class path, for its clients and tools.
 #[cfg(any(test, feature = "testing"))]
-pub fn java_command(home: &Path) -> Command {
-    let mut java = Command::new("java");
+pub fn java_command(home: &Path) -> std::process::Command {
+    use crate::ensemble::implementation::{JVM_OPTIONS, archive_flag};
+
+    let mut java = std::process::Command::new("java");
     // Java's digests use the encoding of the locale for paths; ours use UTF-8.
     java.arg("-Dfile.encoding=UTF-8").args(JVM_OPTIONS.split(' ')).args(archive_flag());
     let logging = home.join(LOG4J_FILE);
@@ -238,7 +139,7 @@ impl Server {
     pub fn member(
         implementation: &Implementation,
         setup: &Setup,
-        ensemble: &Ensemble,
+        ensemble: &Peers,
         id: u16,
     ) -> Result<Server, LaunchError> {
         let mut server = Server::on_dir(&fresh_dir()?, implementation, setup);
@@ -396,7 +297,7 @@ impl Server {
             fs::write(&file, LOG4J_SETTINGS).map_err(io(&file))?;
             setup.jvm.insert(0, format!("-Dlog4j2.configurationFile={LOG4J_FILE}"));
         }
-        let mut command = self.implementation.command(&conf, &setup);
+        let mut command = self.implementation.command(&conf, &setup.jvm, &setup.properties);
         for (name, _) in std::env::vars_os().filter(|_| self.is_isolated) {
             let is_own = command.get_envs().any(|(own, _)| own == name);
             if !is_own && !KEPT_VARIABLES.iter().any(|kept| name == *kept) {

@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use super::{Implementation, LaunchError, START_MAX, Server, Setup, claim_port};
 use crate::client::{ClientError, ZooKeeper};
 use crate::common::net::reserved_port::Port;
-use crate::ensemble::Ensemble;
+use crate::ensemble::Peers;
 use crate::proto::{Acl, CreateMode};
 use crate::status::verdict::srvr_field;
 
@@ -62,7 +62,7 @@ pub struct Placed {
     pub placement: Placement,
     setup: Setup,
     others: Vec<Server>,
-    _ensemble: Ensemble,
+    _ensemble: Peers,
     _master_port: Port,
 }
 
@@ -100,7 +100,7 @@ impl Placement {
     ) -> Result<Placed, LaunchError> {
         let mut modes = vec!["follower", "leader"];
         modes.extend((self.role == Role::Observer).then_some("observer"));
-        let ensemble = Ensemble::claim("127.0.0.1", 2, u16::from(self.role == Role::Observer))
+        let ensemble = Peers::claim("127.0.0.1", 2, u16::from(self.role == Role::Observer))
             .map_err(|error| LaunchError::Io("a free port".into(), error))?;
         let master_port = claim_port()?;
         let of_members = self.configure(setup, master_port.number());

@@ -11,9 +11,10 @@ use std::time::Duration;
 use super::placement::Placement;
 use super::protection::Protection;
 use super::side::{Side, SideInfo};
-use super::{Implementation, LaunchError, Server, Setup, release_of};
+use super::{Implementation, LaunchError, Server, Setup};
 use crate::client::four_letter_word;
-use crate::cluster::find_program;
+use crate::ensemble::find_program;
+use crate::ensemble::implementation::release_of;
 use crate::status::verdict::srvr_field;
 
 /// A server to compare, with the settings for connecting to it.
@@ -108,10 +109,11 @@ impl fmt::Display for ServerSpec {
 impl ServerSpec {
     /// The server to start; `None` for a running one.
     pub fn implementation(&self) -> Result<Option<Implementation>, LaunchError> {
+        let missing = |error| LaunchError::Missing(format!("{error:#}"));
         Ok(Some(match self {
             ServerSpec::At(_) => return Ok(None),
-            ServerSpec::Java(home) => Implementation::java(home.as_deref())?,
-            ServerSpec::Zabkeeper(None) => Implementation::this_binary()?,
+            ServerSpec::Java(home) => Implementation::java(home.as_deref()).map_err(missing)?,
+            ServerSpec::Zabkeeper(None) => Implementation::this_binary().map_err(missing)?,
             ServerSpec::Zabkeeper(Some(binary)) => {
                 let name = binary.to_string_lossy();
                 let missing = || LaunchError::Missing(format!("cannot run {name}"));

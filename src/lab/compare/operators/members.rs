@@ -11,7 +11,7 @@ use crate::common::net::http_exchange::{HttpRequest, HttpResponse};
 use crate::common::net::reserved_port::Port;
 use crate::common::net::wire::Wire;
 use crate::compare::launch::{Implementation, Server, Setup};
-use crate::ensemble::Ensemble;
+use crate::ensemble::Peers;
 use crate::status::verdict::srvr_field;
 
 /// How long to wait for anything that a healthy server does at once.
@@ -82,7 +82,7 @@ impl Member {
 /// The members of an ensemble. Dropping it ends them.
 pub(super) struct Members {
     pub(super) all: Vec<Member>,
-    _ensemble: Ensemble,
+    _ensemble: Peers,
 }
 
 impl Members {
@@ -91,7 +91,7 @@ impl Members {
         implementation: &Implementation,
         with_metrics: bool,
     ) -> anyhow::Result<Members> {
-        let ensemble = Ensemble::claim("127.0.0.1", 2, 1)?;
+        let ensemble = Peers::claim("127.0.0.1", 2, 1)?;
         let limits = ["initLimit=20", "syncLimit=8"].map(str::to_owned);
         let mut all = Vec::new();
         for peer in &ensemble.peers {

@@ -16,7 +16,6 @@ mod servers;
 mod setting;
 mod shell;
 mod shipped;
-mod traced_relay;
 
 pub use judge::{Comparison, Runs};
 pub use model::Story;

@@ -18,17 +18,16 @@ use rustix::process::Signal;
 use super::model::{ID_MAX, Program, State, Story};
 use super::rest::{MemberView, View};
 use super::setting::{SUPER_KEY, Setting};
-use super::traced_relay::TracedRelay;
 use crate::client::four_letter_word;
-use crate::cluster::{Release, Route, hosts_file};
 use crate::common::net::reserved_port::Port;
 use crate::common::os::process::Process;
 use crate::common::os::watchdog::Watchdog;
 use crate::common::text::{properties, text_file};
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
-use crate::compare::launch::{Implementation, QUICK_START, SUPER_DIGEST, Setup};
+use crate::compare::launch::{Implementation, SUPER_DIGEST, Setup};
 use crate::compare::protocol::Mode;
-use crate::ensemble::{Ensemble, Member, Peer};
+use crate::ensemble::relay::{RelayThread, Route, RouteKind, write_hosts};
+use crate::ensemble::{Member, Peer, Peers, QUICK_START, Release};
 use crate::proto::Zxid;
 use crate::status::verdict::Timings;
 use crate::status::verdict::srvr_field;
@@ -59,7 +58,7 @@ pub struct Side<'a> {
     pub programs: Programs<'a>,
     pub mode: Mode,
     /// From [`claim_ensemble`].
-    pub ensemble: Ensemble,
+    pub ensemble: Peers,
     /// Sides that share `ensemble` need different numbers. Without one, the members connect directly.
     pub network: Option<u8>,
     /// The deadline of each step.
@@ -77,8 +76,8 @@ pub struct Programs<'a> {
 }
 
 /// The ports of all servers that a story may have.
-pub fn claim_ensemble(has_relay: bool) -> Result<Ensemble> {
-    Ok(Ensemble::claim(if has_relay { "localhost" } else { "127.0.0.1" }, ID_MAX, 0)?)
+pub fn claim_ensemble(has_relay: bool) -> Result<Peers> {
+    Ok(Peers::claim(if has_relay { "localhost" } else { "127.0.0.1" }, ID_MAX, 0)?)
 }
 
 /// Whether all messages of this server would pass the relay.
@@ -93,9 +92,9 @@ pub fn is_traceable(implementation: &Implementation) -> Result<bool> {
 /// Dropping it ends the servers, and removes their files.
 pub(super) struct Servers<'a> {
     pub all: BTreeMap<u16, Server>,
-    pub relay: TracedRelay,
+    pub relay: RelayThread,
     /// The members, as the story has made them.
-    pub members: Ensemble,
+    pub members: Peers,
     /// For all servers, also for later ones.
     pub settings: Vec<Setting>,
     pub dir: PathBuf,
@@ -142,8 +141,8 @@ impl<'a> Servers<'a> {
         }
         let mut servers = Servers {
             all: BTreeMap::new(),
-            relay: TracedRelay::start(),
-            members: Ensemble::default(),
+            relay: RelayThread::start()?,
+            members: Peers::default(),
             settings: settings.into_iter().map(Setting::parse).collect::<Result<_>>()?,
             dir,
             side,
@@ -167,7 +166,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Creates the files of a server that knows these members.
-    pub(super) fn create(&mut self, id: u16, members: &Ensemble) -> Result<()> {
+    pub(super) fn create(&mut self, id: u16, members: &Peers) -> Result<()> {
         let dir = self.dir.join(id.to_string());
         let client_port = Port::claim()?;
         let conf =
@@ -176,11 +175,7 @@ impl<'a> Servers<'a> {
         let mut member = created.with_context(|| dir.display().to_string())?;
         member.is_group = true;
         if let Some(network) = self.side.network {
-            let machine = rustix::system::uname();
-            fs::write(
-                dir.join("hosts"),
-                hosts_file(address(network, id), &machine.nodename().to_string_lossy()),
-            )?;
+            write_hosts(&dir, address(network, id))?;
         }
         let mut server = Server {
             member,
@@ -225,7 +220,8 @@ impl<'a> Servers<'a> {
         setup
             .properties
             .extend(server.properties.iter().map(|it| format!("{}={}", it.key, it.value)));
-        let mut command = implementation.command(&server.member.conf_path(), &setup);
+        let mut command =
+            implementation.command(&server.member.conf_path(), &setup.jvm, &setup.properties);
         self.set_routes()?;
         self.get(id)?
             .member
@@ -309,7 +305,11 @@ impl<'a> Servers<'a> {
                 routes.extend([to.quorum_port, to.election_port].map(|port| Route {
                     listen: SocketAddrV4::new(address(network, from), port),
                     target: SocketAddrV4::new(address(network, to.id), port),
-                    is_quorum: port == to.quorum_port,
+                    kind: if port == to.quorum_port {
+                        RouteKind::Quorum
+                    } else {
+                        RouteKind::Election
+                    },
                     is_cut: side_of(&self.partition, from) != side_of(&self.partition, to.id),
                     traced: Some((from, to.id)),
                 }));

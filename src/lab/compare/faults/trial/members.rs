@@ -12,8 +12,7 @@ use super::removals::remove_files;
 use crate::client::four_letter_word;
 use crate::compare::faults::case::{Case, Kind};
 use crate::compare::faults::settings::Settings;
-use crate::compare::launch::{Implementation, QUICK_START, Setup};
-use crate::ensemble::{self, Ensemble, Peer, write_myid};
+use crate::ensemble::{self, Implementation, Peer, Peers, QUICK_START, write_myid};
 use crate::fault::{CLIENTS, Disks, Host, Loss, Network, Proxy};
 use crate::status::verdict::srvr_field;
 
@@ -76,7 +75,7 @@ impl Members {
         if needs_snapshots && !settings.taken.contains_key("snapCount") {
             conf += &format!("snapCount={FREQUENT_SNAP_COUNT}\n");
         }
-        let ensemble = Ensemble::of(hosts.iter().map(|host| {
+        let ensemble = Peers::of(hosts.iter().map(|host| {
             let name = if has_names { host_name(host) } else { host.member_address().to_string() };
             Peer::voter(host.id.into(), &name, [QUORUM_PORT, ELECTION_PORT])
         }));
@@ -325,9 +324,9 @@ impl Member {
     }
 
     fn start(&mut self) -> anyhow::Result<()> {
-        let mut setup = Setup::new(&[], &["jdk.net.hosts.file=hosts"]);
-        setup.jvm.extend(QUICK_START.map(str::to_owned));
-        let mut command = self.implementation.command(&self.server.conf_path(), &setup);
+        let jvm = QUICK_START.map(str::to_owned);
+        let properties = ["jdk.net.hosts.file=hosts".to_owned()];
+        let mut command = self.implementation.command(&self.server.conf_path(), &jvm, &properties);
         let program = command.get_program().display().to_string();
         self.host.enter(|| self.server.spawn(&mut command).context(program))?;
         self.is_ending = false;

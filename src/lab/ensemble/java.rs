@@ -1,13 +1,14 @@
 //! Finds Apache ZooKeeper's server on this machine, and says what that release can do.
 
 use std::env;
+use std::fmt;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use super::error::{Result, at, refused};
-use super::model::{Cluster, Release};
+use anyhow::{Context, Result, anyhow, ensure};
+
 use super::quoting::java_tool_options;
 
 const MAIN_CLASS: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
@@ -34,18 +35,36 @@ pub struct Jars {
     names: Vec<String>,
 }
 
+/// A version of Apache ZooKeeper.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Release(pub u16, pub u16, pub u16);
+
+impl Release {
+    /// Reads the start of a text such as `3.9.4.jar` or `3.5.4-beta`.
+    pub(crate) fn parse(text: &str) -> Option<Release> {
+        let mut numbers = text.split(['.', '-', ',']).map(|number| number.parse().ok());
+        Some(Release(numbers.next()??, numbers.next()??, numbers.next()??))
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}", self.0, self.1, self.2)
+    }
+}
+
 impl JavaServer {
     /// The release in `home`, or else the one that the environment names, or else an installed one.
     pub(crate) fn find(home: Option<&str>) -> Result<JavaServer> {
         if let (None, Some(script)) = (home, variable("ZK_JAVA")) {
             let found = find_program(&script).map(JavaServer::Script);
-            return found.ok_or_else(|| refused(format!("ZK_JAVA: cannot run {script}")));
+            return found.with_context(|| format!("ZK_JAVA: cannot run {script}"));
         }
         let named = home.map(str::to_owned).or_else(|| variable("ZOOKEEPER_HOME"));
         let jars = match named.or_else(installed_home) {
             Some(home) => Jars::unpacked(&home),
             None if Path::new(DEBIAN_JARS).join("zookeeper.jar").is_file() => Jars::of_debian(),
-            None => Err(refused(
+            None => Err(anyhow!(
                 "no Java ZooKeeper: name an unpacked release with --java IDS=HOME or \
                  ZOOKEEPER_HOME, set ZK_JAVA, or install Debian's libzookeeper-java. In the source \
                  tree, scripts/zkCluster.sh --install fetches one",
@@ -81,36 +100,37 @@ impl JavaServer {
         jars.names.iter().find_map(|name| Release::parse(name.strip_prefix("zookeeper-")?))
     }
 
-    /// What this release lacks for the cluster.
-    pub(super) fn lack(&self, cluster: &Cluster) -> Option<String> {
+    /// What this release lacks for an ensemble with TLS or SASL.
+    pub(crate) fn lack(&self, has_tls: bool, has_sasl: bool) -> Option<String> {
         let JavaServer::Jars(jars) = self else { return None };
         let older_than = |first| self.release().filter(|release| *release < first);
-        if let Some(release) = older_than(Release(3, 5, 5)).filter(|_| cluster.has_tls) {
+        if let Some(release) = older_than(Release(3, 5, 5)).filter(|_| has_tls) {
             return Some(format!("ZooKeeper {release} has no TLS; --tls needs 3.5.5 or later"));
         }
-        if let Some(release) = older_than(Release(3, 6, 0)).filter(|_| cluster.has_sasl) {
+        if let Some(release) = older_than(Release(3, 6, 0)).filter(|_| has_sasl) {
             return Some(format!("ZooKeeper {release} cannot require SASL; --sasl needs 3.6"));
         }
         let has_netty = jars.names.iter().any(|name| name.starts_with("netty"));
-        (cluster.has_tls && !has_netty).then(|| "--tls needs Netty among Java's jars".to_owned())
+        (has_tls && !has_netty).then(|| "--tls needs Netty among Java's jars".to_owned())
     }
 
     /// Whether the JVM knows `jdk.net.hosts.file`, which came with Java 9. Starts a JVM.
     pub(crate) fn reads_hosts_file(&self) -> Result<bool> {
         let JavaServer::Jars(Jars { java, .. }) = self else { return Ok(true) };
         let output = Command::new(java).arg("-version").stdin(Stdio::null()).output();
-        Ok(!String::from_utf8_lossy(&output.map_err(at(java))?.stderr).contains("version \"1."))
+        let output = output.with_context(|| java.display().to_string())?;
+        Ok(!String::from_utf8_lossy(&output.stderr).contains("version \"1."))
     }
 
     /// The command that runs a server with the file `conf` and these further flags.
-    pub(super) fn command(&self, conf: &Path, flags: &[String]) -> Command {
+    pub(crate) fn command(&self, conf: &Path, flags: &[String]) -> Command {
         let options = variable("JAVA_OPTS").unwrap_or_else(|| "-Xmx512m".to_owned());
         let options = format!("{options} {}", variable("SERVER_JVMFLAGS").unwrap_or_default());
         self.command_with(&options, conf, flags)
     }
 
     /// The same with these options of the JVM in place of the environment's.
-    pub(crate) fn command_with(&self, options: &str, conf: &Path, flags: &[String]) -> Command {
+    pub(super) fn command_with(&self, options: &str, conf: &Path, flags: &[String]) -> Command {
         match self {
             JavaServer::Script(script) => {
                 let mut command = Command::new(script);
@@ -136,11 +156,12 @@ impl Jars {
     /// 3.4 has its own jar beside `lib`, later releases have it inside.
     fn unpacked(home: &str) -> Result<Jars> {
         let names = [jar_names(&format!("{home}/lib")), jar_names(home)].concat();
-        if !names.iter().any(|name| name.contains("zookeeper")) {
-            return Err(refused(format!("no jars of ZooKeeper in {home}/lib")));
-        }
+        ensure!(
+            names.iter().any(|name| name.contains("zookeeper")),
+            "no jars of ZooKeeper in {home}/lib"
+        );
         // The server may run in another directory.
-        let path = std::path::absolute(home).map_err(at(home))?;
+        let path = std::path::absolute(home).with_context(|| home.to_owned())?;
         let home = path.display();
         let logging = format!("{home}/log4j2.properties");
         let logging = Path::new(&logging).is_file().then_some(&logging);
@@ -172,7 +193,7 @@ fn installed_home() -> Option<String> {
 }
 
 /// A variable of the environment that is not empty.
-pub(super) fn variable(name: &str) -> Option<String> {
+pub(crate) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
@@ -190,8 +211,8 @@ pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
 
 fn find_java() -> Result<PathBuf> {
     let name = variable("JAVA_HOME").map_or("java".to_owned(), |home| format!("{home}/bin/java"));
-    let why = || refused(format!("cannot run {name}: install Java, or set JAVA_HOME"));
-    find_program(&name).ok_or_else(why)
+    find_program(&name)
+        .with_context(|| format!("cannot run {name}: install Java, or set JAVA_HOME"))
 }
 
 fn jar_names(folder: &str) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 /// Flags as the value of `JAVA_TOOL_OPTIONS`. That variable knows quotes, but no escapes; those of
 /// Java's scripts know neither.
-pub(super) fn for_jvm(flags: &[String]) -> String {
+pub(crate) fn for_jvm(flags: &[String]) -> String {
     let quoted = |flag: &String| match flag.contains([' ', '"', '\'']) {
         true => format!("\"{}\"", flag.replace('"', "\"'\"'\"")),
         false => flag.clone(),
@@ -11,7 +11,7 @@ pub(super) fn for_jvm(flags: &[String]) -> String {
 }
 
 /// `JAVA_TOOL_OPTIONS` of the environment, followed by these flags.
-pub(super) fn java_tool_options(flags: &[String]) -> String {
+pub(crate) fn java_tool_options(flags: &[String]) -> String {
     let inherited = std::env::var("JAVA_TOOL_OPTIONS").unwrap_or_default();
     format!("{inherited} {}", for_jvm(flags)).trim_start().to_owned()
 }

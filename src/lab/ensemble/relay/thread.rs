@@ -1,0 +1,79 @@
+//! The relay on a thread of this process.
+
+use std::net::Shutdown;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::{self, JoinHandle};
+
+use anyhow::{Result, ensure};
+use parking_lot::Mutex;
+
+use super::{Control, Relay, Route};
+use crate::trace::Message;
+
+/// In a whole run. A write among three servers takes six or seven.
+const MESSAGES_MAX: usize = 100_000;
+
+/// Dropping it closes all its connections.
+pub(crate) struct RelayThread {
+    pub(crate) control: Control,
+    /// The messages that nobody has taken yet.
+    pub(crate) messages: Arc<Mutex<Vec<Message>>>,
+    /// How many have passed. Only the relay's thread writes it, and it orders nothing else.
+    count: Arc<AtomicUsize>,
+    applied: Vec<Route>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl RelayThread {
+    pub(crate) fn start() -> Result<RelayThread> {
+        let messages = Arc::new(Mutex::new(Vec::new()));
+        let count = Arc::new(AtomicUsize::new(0));
+        let (control, orders) = UnixStream::pair()?;
+        let shared = Arc::clone(&messages);
+        let shared_count = Arc::clone(&count);
+        let thread = thread::Builder::new().name("Relay".to_owned()).spawn(move || {
+            if let Err(error) = run(&orders, &shared, &shared_count) {
+                eprintln!("The relay has ended: {error:#}");
+            }
+        })?;
+        let control = Control(control);
+        Ok(RelayThread { control, messages, count, applied: Vec::new(), thread: Some(thread) })
+    }
+
+    /// Fails if messages have been lost.
+    pub(crate) fn check_room(&self) -> Result<()> {
+        let count = self.count.load(Ordering::Relaxed);
+        ensure!(count <= MESSAGES_MAX, "the servers have sent more than {MESSAGES_MAX} messages");
+        Ok(())
+    }
+
+    /// Returns when these routes count.
+    pub(crate) fn set_routes(&mut self, routes: Vec<Route>) -> Result<()> {
+        if routes != self.applied {
+            self.control.set_routes(&routes)?;
+            self.applied = routes;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for RelayThread {
+    fn drop(&mut self) {
+        let _ = self.control.0.shutdown(Shutdown::Both); // The thread may have ended.
+        let _ = self.thread.take().map(JoinHandle::join); // A panic has been printed.
+    }
+}
+
+fn run(orders: &UnixStream, messages: &Mutex<Vec<Message>>, count: &AtomicUsize) -> Result<()> {
+    let mut relay = Relay::new();
+    let mut sink = |message| {
+        if count.fetch_add(1, Ordering::Relaxed) < MESSAGES_MAX {
+            messages.lock().push(message);
+        }
+    };
+    while !relay.serve(orders.as_fd(), &mut sink)? || relay.obey(orders) {}
+    Ok(())
+}
