@@ -10,17 +10,23 @@ use super::error::{Result, refused, warn};
 use super::model::{ID_MAX, NodeId, Role};
 use super::unused::without_unused;
 use crate::common::text::duration::{self, MILLISECOND, SECOND, count_of};
+use crate::ensemble::ClientFault;
+use crate::ensemble::relay::session_ids;
 
 const AFTER_HELP: &str = "\
 Examples:
   zabkeeper cluster start --port 2181               three nodes on 2181, 2182 and 2183
   zabkeeper cluster start --tls --sasl --java 2     secured, and node 2 is Apache ZooKeeper
+  zabkeeper cluster start --temporary               for a test: ends with its standard input
   zabkeeper cluster cli create /hello world
+  zabkeeper cluster kill leader
   zabkeeper cluster partition 1,2/3
   zabkeeper cluster heal
   zabkeeper cluster clean
 
-IDS are numbers, separated by blanks or commas. zkCluster.sh is another name for this command.
+IDS are numbers, separated by blanks or commas. leader and follower (the one with the lowest id)
+count too; for start and resume they mean the node that was stopped or paused by that name.
+zkCluster.sh is another name for this command.
 In the source tree, zkCluster.sh --install fetches Apache ZooKeeper into ~/.cache/zabkeeper.
 
 Environment:
@@ -52,6 +58,7 @@ pub(super) enum Command {
     #[command(after_help = "Examples:
   zabkeeper cluster start -n 5 --observers 1 --conf maxClientCnxns=0
   zabkeeper cluster start --tls --sasl --java 2=/opt/zookeeper-3.8.4 --port 2181
+  zabkeeper cluster start --temporary --java all
   zabkeeper cluster start 3")]
     Start {
         #[command(flatten)]
@@ -174,7 +181,19 @@ pub(super) enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// End the partition
+    /// Cause a fault for one client of a temporary cluster; returns when it is in place
+    #[command(after_help = "Examples:
+  zabkeeper cluster client expire 0x100003d7a2b0001 --dir DIRECTORY
+  zabkeeper cluster client lose-reply 72057858080702465 --dir DIRECTORY
+
+With --tls only drop works, because the relay cannot read the sessions.")]
+    Client {
+        fault: ClientFault,
+        /// The id of the client's session, in decimal or hexadecimal
+        #[arg(allow_hyphen_values = true, value_parser = session)]
+        session: String,
+    },
+    /// End the partition, and the faults of all clients
     #[command(after_help = "Example: zabkeeper cluster heal")]
     Heal(Wait),
     /// Forwards the traffic between the nodes
@@ -193,7 +212,7 @@ pub(super) enum Command {
 #[derive(Debug, Args)]
 pub(super) struct Nodes {
     /// The nodes; for start, stop, restart and roll all by default
-    ids: Vec<String>,
+    pub ids: Vec<String>,
     #[command(flatten)]
     pub wait: Wait,
 }
@@ -222,6 +241,8 @@ pub(super) struct Kinds {
 pub(super) struct Choice {
     /// `None`: all.
     pub ids: Option<Vec<NodeId>>,
+    /// The words `leader` and `follower` among them, which are still to be added to `ids`.
+    pub roles: Vec<String>,
     /// An absolute path.
     pub home: Option<String>,
 }
@@ -230,6 +251,10 @@ pub(super) struct Choice {
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Options of a new cluster")]
 pub(super) struct Shape {
+    /// For tests: print one line of JSON when all serve, and end with the standard input, leaving
+    /// nothing. It has a new directory unless --dir names one, and takes faults for clients
+    #[arg(long, conflicts_with_all = ["fresh", "ids"])]
+    pub temporary: bool,
     /// The number of voters [default: 3]
     #[arg(short = 'n', long = "nodes", value_name = "N", value_parser = voter_count)]
     pub voters: Option<u16>,
@@ -245,7 +270,7 @@ pub(super) struct Shape {
     /// SASL (DIGEST-MD5) for clients and between members, with new passwords
     #[arg(long)]
     pub sasl: bool,
-    /// tickTime [default: 2000]
+    /// tickTime [default: 2000; with --temporary 200]
     #[arg(long, value_name = "MS", value_parser = count_of::<i32>(MILLISECOND, 1..=i32::MAX.unsigned_abs()))]
     pub tick: Option<i32>,
     /// A line for every node's zoo.cfg. May be repeated
@@ -351,10 +376,22 @@ impl CommandLine {
     }
 }
 
+/// What stands between ids.
+pub(super) const SEPARATORS: [char; 4] = [',', ' ', '\t', '\n'];
+
+pub(super) fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    text.split(SEPARATORS).filter(|token| !token.is_empty())
+}
+
+/// Whether this word names a node by its present role.
+pub(super) fn names_role(token: &str) -> bool {
+    ["leader", "follower"].iter().any(|role| token.eq_ignore_ascii_case(role))
+}
+
 /// Reads `1,2 3`. An id that is named twice counts once.
 pub(super) fn parse_ids(text: &str) -> std::result::Result<Vec<NodeId>, String> {
     let mut ids = Vec::new();
-    for token in text.split([',', ' ', '\t', '\n']).filter(|token| !token.is_empty()) {
+    for token in tokens(text) {
         let id = token.parse().ok().filter(|id| (1..=ID_MAX).contains(id));
         let id = id.ok_or_else(|| format!("not an id: {token}"))?;
         if !ids.contains(&id) {
@@ -381,11 +418,20 @@ pub(super) fn parse_sets(text: &str) -> Result<Vec<Vec<NodeId>>> {
 }
 
 fn choice(text: &str) -> std::result::Result<Choice, String> {
-    let ids = if text == "all" { None } else { Some(parse_ids(text)?) };
-    if ids.as_ref().is_some_and(Vec::is_empty) {
+    if text == "all" {
+        return Ok(Choice { ids: None, roles: Vec::new(), home: None });
+    }
+    let (roles, numbers): (Vec<&str>, Vec<&str>) = tokens(text).partition(|it| names_role(it));
+    if roles.is_empty() && numbers.is_empty() {
         return Err("which nodes?".to_owned());
     }
-    Ok(Choice { ids, home: None })
+    let roles = roles.into_iter().map(str::to_owned).collect();
+    Ok(Choice { ids: Some(parse_ids(&numbers.join(","))?), roles, home: None })
+}
+
+fn session(text: &str) -> std::result::Result<String, &'static str> {
+    let is_id = !session_ids(text).is_empty();
+    is_id.then(|| text.trim().to_owned()).ok_or("expected an id such as 0x100003d7a2b0001")
 }
 
 fn java_choice(text: &str) -> std::result::Result<Choice, String> {

@@ -17,7 +17,7 @@ use super::model::{Cluster, NodeId, connect_string};
 use super::probe::{Probe, active};
 use super::status::Status;
 use super::trace_files::mark;
-use super::{credentials, lifecycle, network, relay_control, relay_process, trace};
+use super::{client_faults, credentials, lifecycle, network, relay_control, relay_process, trace};
 use crate::common::config::client_options::OF_AN_ENSEMBLE;
 use crate::common::os::console;
 use crate::ensemble::detached::{detach, own_binary};
@@ -101,9 +101,12 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
             }
             set_partition(dir, &cluster, wait.timeout()).map(done)
         }),
+        Command::Client { fault, session } => client_faults::cause(dir, fault, &session).map(done),
         Command::Heal(wait) => locked(dir, |cluster| {
+            let had_faults = client_faults::heal_all(dir, cluster)?;
             if cluster.sides.is_empty() {
-                return Err(refused("the cluster is not partitioned"));
+                let why = "the cluster is not partitioned, and no client has a fault";
+                return had_faults.then_some(true).ok_or_else(|| refused(why));
             }
             let healed = Cluster { sides: Vec::new(), ..cluster.clone() };
             set_partition(dir, &healed, wait.timeout()).map(done)
@@ -190,7 +193,7 @@ fn status(dir: &Directory, is_json: bool, timeout: Duration) -> Result<bool> {
         let cluster = dir.load()?;
         let status = Status::read(dir, &cluster)?;
         if status.is_healthy || Instant::now() >= deadline {
-            let text = if is_json { status.json() } else { status.table() };
+            let text = if is_json { format!("{:#}\n", status.json()) } else { status.table() };
             return match io::stdout().write_all(text.as_bytes()) {
                 Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(failed(error)),
                 _ => Ok(status.is_healthy),

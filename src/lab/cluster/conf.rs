@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, Role};
-use super::network::member_host;
+use super::network::{client_address, member_host};
 use crate::common::text::properties::{self, escape_value};
 use crate::ensemble::Peer;
 
@@ -87,7 +87,8 @@ pub(super) fn has_admin_server(settings: &Settings) -> bool {
 /// What all nodes of a new cluster share.
 pub(super) struct Common<'a> {
     pub dir: &'a str,
-    pub tick_ms: i32,
+    /// That of `--tick`.
+    pub tick_ms: Option<i32>,
     /// The digest of the super user, who may change the members.
     pub super_digest: &'a str,
     /// The lines of `--conf`, which replace ours.
@@ -97,23 +98,36 @@ pub(super) struct Common<'a> {
 
 /// The text of `common.cfg`.
 pub(super) fn common_cfg(cluster: &Cluster, common: &Common<'_>) -> String {
-    let (tick_ms, ca) = (common.tick_ms.to_string(), format!("{}/tls/ca.pem", common.dir));
+    let has_own_tick = common.tick_ms.is_some() || common.extra.contains_key("tickTime");
+    let is_quick = cluster.is_temporary && !has_own_tick;
+    let tick_ms = common.tick_ms.unwrap_or(if is_quick { 200 } else { 2000 }).to_string();
+    let ca = format!("{}/tls/ca.pem", common.dir);
+    // The short tick allows short sessions. The limits must still outlast the stalls of a busy machine.
     let mut settings = vec![
         ("tickTime", tick_ms.as_str()),
-        ("initLimit", "10"),
-        ("syncLimit", "5"),
+        ("initLimit", if is_quick { "100" } else { "10" }),
+        ("syncLimit", if is_quick { "25" } else { "5" }),
         ("4lw.commands.whitelist", "*"),
         ("reconfigEnabled", "true"),
         ("standaloneEnabled", "false"),
         ("DigestAuthenticationProvider.superDigest", common.super_digest),
     ];
+    settings.extend(is_quick.then_some(("maxSessionTimeout", "600000")));
+    if cluster.is_temporary {
+        settings.extend([
+            ("mimicJava", "true"),
+            ("maxClientCnxns", "0"),
+            ("forceSync", "no"),
+            ("preAllocSize", "256"),
+        ]);
+    }
     if has_admin_server(common.extra) {
         settings.extend([("admin.serverAddress", "127.0.0.1"), ("admin.page.enabled", "true")]);
     }
     if has_prometheus(common.extra) {
         settings.push(("metricsProvider.httpHost", "127.0.0.1"));
     }
-    if cluster.has_tls || common.extra.contains_key("secureClientPort") {
+    if !cluster.has_tls && common.extra.contains_key("secureClientPort") {
         settings.push(("secureClientPortAddress", "127.0.0.1"));
     }
     if cluster.has_tls {
@@ -159,7 +173,7 @@ pub(super) fn zoo_cfg(
             ("ssl.quorum.keyStore.location", &key),
         ]);
     } else {
-        settings.extend([("clientPort", client_port.as_str()), ("clientPortAddress", "127.0.0.1")]);
+        settings.push(("clientPort", client_port.as_str()));
     }
     settings.extend(admin_port.as_deref().map(|port| ("admin.serverPort", port)));
     if node.lacks_reconfig() {
@@ -167,17 +181,27 @@ pub(super) fn zoo_cfg(
         settings.push(("snapshot.trust.empty", "true"));
         settings.extend((node.role == Role::Observer).then_some(("peerType", "observer")));
     }
-    let own = unless_set(&settings, &parse(common_cfg.as_bytes())?);
+    let common = parse(common_cfg.as_bytes())?;
+    let own = unless_set(&settings, &common);
+    // The relay may have the port at any address that `--conf` names. The later line counts.
+    let key = if cluster.has_tls { "secureClientPortAddress" } else { "clientPortAddress" };
+    let address = client_address(cluster, node);
+    let own = match cluster.relays_clients() {
+        true => format!("{own}{key}={address}\n"),
+        false => own + &unless_set(&[(key, &address.to_string())], &common),
+    };
     Ok(format!("{common_cfg}{own}{}\n", members.join("\n")))
 }
 
 /// A node as a member. The admin pages find the other members by their client addresses, but a
-/// line cannot name a port for TLS, and 3.4 knows no such address.
+/// line cannot name a port for TLS, 3.4 knows no such address, and it would lead clients past the relay.
 pub(super) fn member_line(cluster: &Cluster, node: &Node) -> String {
     let mut peer =
         Peer::voter(node.id, member_host(cluster), [node.quorum_port, node.election_port]);
     peer.is_observer = node.role == Role::Observer;
-    let is_bare = cluster.has_tls || cluster.nodes.iter().any(Node::lacks_reconfig);
+    let is_bare = cluster.has_tls
+        || cluster.relays_clients()
+        || cluster.nodes.iter().any(Node::lacks_reconfig);
     peer.client = (!is_bare).then(|| ([127, 0, 0, 1], node.client_port).into());
     peer.to_string()
 }

@@ -6,8 +6,8 @@
 //! | `common.cfg` | the start of every `zoo.cfg` |
 //! | `super` | the credentials that may change the members |
 //! | `tls/`, `sasl/` | the CA, and the keys and logins of clients |
-//! | `relay/` | `routes`, `applied`, `pid`, `boot`, `log`, `trace/` |
-//! | `ID/` | `zoo.cfg`, `data/`, `pid`, `boot`, `log`, `hosts`, `key.pem` |
+//! | `relay/` | `routes`, `applied`, `control`, `pid`, `boot`, `log`, `trace/` |
+//! | `ID/` | `zoo.cfg`, `data/`, `pid`, `boot`, `log`, `hosts`, `key.pem`, `named` |
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Write};

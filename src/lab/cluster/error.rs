@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::path::Path;
 
+use crate::ensemble::relay::Refusal;
+
 /// The end of a command.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ClusterError {
@@ -35,7 +37,7 @@ impl ClusterError {
 
 impl From<anyhow::Error> for ClusterError {
     fn from(error: anyhow::Error) -> ClusterError {
-        failed(format!("{error:#}"))
+        if error.is::<Refusal>() { refused(error) } else { failed(format!("{error:#}")) }
     }
 }
 

@@ -45,8 +45,9 @@ pub(super) fn prepare(dir: &Directory, cluster: &Cluster, ids: &[NodeId]) -> Res
 }
 
 /// Refuses nodes whose client port somebody else has. That server would answer in their place.
-pub(super) fn check_ports(launches: &[Launch]) -> Result {
-    launches.iter().try_for_each(|launch| ports::check_free(launch.node.client_port))
+pub(super) fn check_ports(cluster: &Cluster, launches: &[Launch]) -> Result {
+    let mut nodes = launches.iter().map(|launch| &launch.node);
+    nodes.try_for_each(|it| ports::check_free(network::client_address(cluster, it), it.client_port))
 }
 
 /// Makes the folder of a new node, with these lines about the members.
@@ -111,6 +112,13 @@ fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -
         write_tls_addresses(dir, cluster)?;
         let file = folder.join(TLS_ADDRESSES);
         flags.push(format!("-Dzookeeper.admin.tlsAddressFile={}", file.display()));
+    }
+    if cluster.is_temporary && node.kind == Kind::Java {
+        // A JVM that is killed would leave files in /tmp.
+        flags.extend([
+            "-XX:-UsePerfData".to_owned(),
+            format!("-Djava.io.tmpdir={}", folder.display()),
+        ]);
     }
     if node.lacks_reconfig() {
         make_static(dir, cluster, node)?;

@@ -1,5 +1,6 @@
 //! The commands that make and remove a cluster, and start and end its nodes.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -14,8 +15,6 @@ use super::plan::{self, NewCluster};
 use super::probe::Probe;
 use super::trace_files::mark;
 use super::{conf, ports, relay_control, roll};
-
-const TICK_MS: i32 = 2000;
 
 /// Which node is restarted next, and when.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,7 +43,7 @@ pub(super) fn create(
     for Launch { node, .. } in &launches {
         new.cluster.update(node);
         if !freed.contains(&node.client_port) {
-            ports::check_free(node.client_port)?;
+            ports::check_free(Ipv4Addr::LOCALHOST, node.client_port)?;
         }
     }
     if let Some(old) = old {
@@ -95,7 +94,7 @@ fn start_stopped(
     let mut cluster = with_kinds(dir, old, kinds)?;
     let stopped: Vec<NodeId> = ids.iter().copied().filter(|id| !is_running(dir, *id)).collect();
     let launches = launch::prepare(dir, &cluster, &stopped)?;
-    launch::check_ports(&launches)?;
+    launch::check_ports(&cluster, &launches)?;
     let probe = Probe::new(dir, &cluster)?;
     relay_control::reconcile(dir, old)?;
     // Another command may have to start the rest of the quorum. Only an undo needs the lock.
@@ -126,7 +125,7 @@ pub(super) fn restart(
     // If too few run, no node can serve before the others have started.
     let (mut running, mut batch): (Vec<Launch>, Vec<Launch>) =
         launches.into_iter().partition(|launch| is_running(dir, launch.node.id));
-    launch::check_ports(&batch)?;
+    launch::check_ports(&cluster, &batch)?;
     let mut done = Vec::new();
     loop {
         restart_together(dir, (old, &mut cluster), &probe, &batch, timeout)?;
@@ -220,7 +219,7 @@ fn write_files(dir: &Directory, new: &NewCluster, shape: &Shape) -> Result {
     let super_user = SuperUser::new()?;
     let common = conf::Common {
         dir: dir.path(),
-        tick_ms: shape.tick.unwrap_or(TICK_MS),
+        tick_ms: shape.tick,
         super_digest: &super_user.digest(),
         lines,
         extra,

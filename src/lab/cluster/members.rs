@@ -93,7 +93,7 @@ impl<'a> Members<'a> {
         let launches = launch::prepare(dir, &all, &new_ids)?;
         launches.iter().for_each(|launch| all.update(&launch.node));
         plan::check_reconfigurable(&all, false)?;
-        launch::check_ports(&launches)?;
+        launch::check_ports(&all, &launches)?;
         self.check_quorums(&without(&all, leaving), &new_ids)?;
 
         self.start_joining(&mut all, &launches).map_err(|error| self.undo(&new_ids, error))?;

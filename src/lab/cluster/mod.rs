@@ -6,6 +6,7 @@
 
 mod args;
 mod certificates;
+mod client_faults;
 mod commands;
 mod conf;
 mod credentials;
@@ -22,13 +23,16 @@ mod probe;
 mod reconfig;
 mod relay_control;
 mod relay_process;
+mod role_names;
 mod roll;
 mod status;
+mod temporary;
 mod trace;
 mod trace_files;
 mod unused;
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use args::CommandLine;
@@ -44,7 +48,7 @@ pub fn syntax() -> clap::Command {
 pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let CommandLine { dir, command } = CommandLine::read(args);
     let is_env = matches!(command, args::Command::Env);
-    match Directory::new(dir).and_then(|dir| commands::execute(&dir, command)) {
+    match execute(dir, command) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
@@ -55,4 +59,15 @@ pub fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
             ExitCode::from(error.exit_code())
         }
     }
+}
+
+fn execute(dir: Option<PathBuf>, mut command: args::Command) -> error::Result<bool> {
+    if let args::Command::Start { nodes, kinds, shape, .. } = &command
+        && shape.temporary
+    {
+        return temporary::run(dir, (shape, kinds), nodes.wait.timeout()).map(|()| true);
+    }
+    let dir = Directory::new(dir)?;
+    role_names::resolve(&dir, &mut command)?;
+    commands::execute(&dir, command)
 }

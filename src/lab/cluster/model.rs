@@ -27,6 +27,8 @@ pub(super) struct Cluster {
     pub has_relay: bool,
     /// Whether the relay records the messages between the members.
     pub is_traced: bool,
+    /// Whether it ends with the command that has made it.
+    pub is_temporary: bool,
     /// The client port of node 1, if the client ports follow the ids.
     pub first_port: Option<u16>,
     /// The sides of a partition. Invariant: empty, or each node is on exactly one.
@@ -75,6 +77,7 @@ struct Details {
     sasl: bool,
     relay: bool,
     trace: bool,
+    temporary: bool,
     first_port: Option<u16>,
     sides: Vec<Vec<NodeId>>,
     nodes: BTreeMap<String, NodeDetails>,
@@ -108,6 +111,7 @@ impl Cluster {
             has_sasl: details.sasl,
             has_relay: details.relay,
             is_traced: details.trace,
+            is_temporary: details.temporary,
             first_port: details.first_port,
             sides: details.sides,
         })
@@ -138,11 +142,17 @@ impl Cluster {
             sasl: self.has_sasl,
             relay: self.has_relay,
             trace: self.is_traced,
+            temporary: self.is_temporary,
             first_port: self.first_port,
             sides: self.sides.clone(),
             nodes: self.nodes.iter().map(entry).collect(),
         });
         format!("{details:#}\n")
+    }
+
+    /// Whether the relay also stands before the client ports.
+    pub(super) fn relays_clients(&self) -> bool {
+        self.is_temporary && self.has_relay
     }
 
     pub(super) fn ids(&self) -> Vec<NodeId> {

@@ -8,12 +8,17 @@ use std::net::Ipv4Addr;
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, list};
 use crate::ensemble::Release;
-use crate::ensemble::relay::Route;
+use crate::ensemble::relay::{Route, behind_relay};
 
 /// The address of a node's quorum and election ports.
 pub(super) fn address(node: &Node) -> Ipv4Addr {
     let [high, low] = node.id.to_be_bytes();
     if node.has_own_address { Ipv4Addr::new(127, 1, high, low) } else { Ipv4Addr::LOCALHOST }
+}
+
+/// The address at which a node itself listens for clients.
+pub(super) fn client_address(cluster: &Cluster, node: &Node) -> Ipv4Addr {
+    if cluster.relays_clients() { behind_relay(node.id) } else { Ipv4Addr::LOCALHOST }
 }
 
 /// The host in the members' lines.
@@ -32,7 +37,9 @@ pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
             routes.insert(route.listen, Route { is_cut, traced, ..route });
         }
     }
-    routes.into_values().collect()
+    let relayed = cluster.nodes.iter().filter(|_| cluster.relays_clients());
+    let of_clients = relayed.map(|node| Route::for_clients(node.id, node.client_port));
+    routes.into_values().chain(of_clients).collect()
 }
 
 /// The cluster with this partition. The nodes that are not named form one more side.

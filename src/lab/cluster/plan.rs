@@ -45,6 +45,7 @@ pub(super) fn new_cluster(
         has_sasl: shape.sasl,
         has_relay: !shape.no_relay && !listens_everywhere && count <= RELAYED_NODES_MAX,
         is_traced: shape.trace,
+        is_temporary: shape.temporary,
         first_port: shape.port,
         ..Cluster::default()
     };
@@ -54,6 +55,9 @@ pub(super) fn new_cluster(
     }
     if shape.trace {
         network::check_traceable(&cluster)?;
+    }
+    if kinds.java.iter().chain(&kinds.ours).any(|choice| !choice.roles.is_empty()) {
+        return Err(refused("a new cluster has no leader and no follower yet: name ids"));
     }
     warnings.extend(choose_kinds(&mut cluster, kinds));
     let groups = shape.groups.as_deref().map(parse_sets).transpose()?.unwrap_or_default();

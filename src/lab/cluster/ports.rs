@@ -63,8 +63,8 @@ fn blocks(used: &BTreeSet<u16>, random: u16) -> Vec<u16> {
 }
 
 /// Refuses a client port on which a node could not listen.
-pub(super) fn check_free(port: u16) -> Result {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+pub(super) fn check_free(address: Ipv4Addr, port: u16) -> Result {
+    let listener = TcpListener::bind((address, port));
     listener.map(drop).map_err(|error| refused(format!("port {port} is not available: {error}")))
 }
 

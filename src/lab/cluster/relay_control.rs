@@ -30,10 +30,11 @@ pub(super) fn find(dir: &Directory) -> Option<Running> {
     process(dir).find()
 }
 
-/// Whether nodes run that need the relay to reach each other.
+/// Whether nodes run that need the relay to reach each other. The faults of clients outlast all nodes.
 pub(super) fn is_needed(dir: &Directory, cluster: &Cluster) -> bool {
-    cluster.nodes.iter().any(|node| dir.member(node.id).find().is_some())
-        && !network::routes(cluster).is_empty()
+    cluster.relays_clients()
+        || cluster.nodes.iter().any(|node| dir.member(node.id).find().is_some())
+            && !network::routes(cluster).is_empty()
 }
 
 /// Makes the relay serve the routes of this cluster, and waits until it does.

@@ -10,11 +10,13 @@ use super::credentials::{self, CA, CLIENT_CERTIFICATE, CLIENT_KEY, PASSWORD, SAS
 use super::directory::Directory;
 use super::error::Result;
 use super::model::{Cluster, Kind, Node, connect_string};
-use super::probe::{NodeState, Probe};
+use super::probe::{Probe, is_led};
 use super::{network, relay_control};
 use crate::common::net::wire::Wire;
 use crate::common::text::shell::quote_text;
 use crate::ensemble::quoting::for_jvm;
+use crate::ensemble::{Release, Srvr};
+use crate::status::verdict::srvr_field;
 
 /// The columns: the head, the key in JSON, and the least width.
 const COLUMNS: [(&str, &str, usize); 11] = [
@@ -45,21 +47,18 @@ pub(super) struct Status<'a> {
 impl<'a> Status<'a> {
     pub(super) fn read(dir: &'a Directory, cluster: &'a Cluster) -> Result<Status<'a>> {
         let probe = Probe::new(dir, cluster)?;
-        let states: Vec<NodeState> = cluster.nodes.iter().map(|node| probe.state(node)).collect();
+        let states: Vec<Srvr> = cluster.nodes.iter().map(|node| probe.state(node)).collect();
         let has_page =
             dir.common_settings()?.get("admin.page.enabled").is_some_and(|on| on == "true");
         let rows = cluster.nodes.iter().zip(&states);
         let rows = rows.map(|(node, state)| row(dir, node, state, has_page)).collect();
         let is_relay_down = relay_control::is_needed(dir, cluster)
             && relay_control::find(dir).is_none_or(|relay| relay.is_paused);
-        let is_healthy = states.iter().all(NodeState::is_serving)
-            && states.iter().filter(|state| state.is_leader()).count() == 1
-            && cluster.sides.is_empty()
-            && !is_relay_down;
+        let is_healthy = is_led(states.iter()) && cluster.sides.is_empty() && !is_relay_down;
         Ok(Status { dir, cluster, rows, is_relay_down, is_healthy })
     }
 
-    pub(super) fn json(&self) -> String {
+    pub(super) fn json(&self) -> Value {
         let Status { dir, cluster, .. } = self;
         let tls = json!({
             "ca": dir.file(CA),
@@ -75,7 +74,7 @@ impl<'a> Status<'a> {
             "pid": relay_control::find(dir).map(|relay| relay.pid.as_raw_nonzero().get()),
             "down": self.is_relay_down,
         });
-        let status = json!({
+        json!({
             "healthy": self.is_healthy,
             "directory": dir.path(),
             "clients": connect_string(&cluster.nodes),
@@ -85,8 +84,7 @@ impl<'a> Status<'a> {
             "relay": cluster.has_relay.then_some(relay),
             "partition": (!cluster.sides.is_empty()).then_some(&cluster.sides),
             "nodes": self.rows,
-        });
-        format!("{status:#}\n")
+        })
     }
 
     pub(super) fn table(&self) -> String {
@@ -148,9 +146,11 @@ impl<'a> Status<'a> {
     }
 }
 
-fn row(dir: &Directory, node: &Node, state: &NodeState, has_page: bool) -> Value {
+fn row(dir: &Directory, node: &Node, state: &Srvr, has_page: bool) -> Value {
     let epoch = fs::read_to_string(dir.node(node.id).join("data/version-2/currentEpoch"));
-    let release = node.release.or(state.release).filter(|_| node.kind == Kind::Java);
+    let pid = dir.member(node.id).find().map(|process| process.pid.as_raw_nonzero().get());
+    let running = srvr_field(&state.text, "Zookeeper version").and_then(Release::parse);
+    let release = node.release.or(running).filter(|_| node.kind == Kind::Java);
     let page = node.admin_port.and_then(|port| {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let path = match node.kind {
@@ -158,7 +158,7 @@ fn row(dir: &Directory, node: &Node, state: &NodeState, has_page: bool) -> Value
             Kind::Zabkeeper => "commands",
             // Java goes on without its admin server if Jetty is missing.
             Kind::Java => {
-                state.pid.and_then(|_| Wire::connect(&address, Duration::from_secs(1)).ok())?;
+                pid.and_then(|_| Wire::connect(&address, Duration::from_secs(1)).ok())?;
                 "commands"
             }
         };
@@ -166,14 +166,14 @@ fn row(dir: &Directory, node: &Node, state: &NodeState, has_page: bool) -> Value
     });
     json!({
         "id": node.id,
-        "role": state.role,
+        "role": state.role(),
         "member": node.role.to_string(),
         "kind": node.kind.to_string(),
         "client_port": node.client_port,
         "quorum_port": node.quorum_port,
         "election_port": node.election_port,
-        "pid": state.pid,
-        "zxid": state.zxid,
+        "pid": pid,
+        "zxid": state.zxid.map(|zxid| zxid.to_string()),
         "epoch": epoch.ok().and_then(|epoch| epoch.trim().parse::<u64>().ok()),
         "release": release.map(|release| release.to_string()),
         "page": page,

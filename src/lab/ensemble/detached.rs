@@ -6,15 +6,15 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result, anyhow, ensure};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, kill_process, setsid};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group, setsid};
 
 use super::member::{Member, POLL_INTERVAL};
 use crate::common::os::process as os;
@@ -70,10 +70,12 @@ impl DetachedMember {
         let log = self.0.redirect(&mut detaching);
         log.and_then(|mut log| writeln!(log, "--- {now} {}", program.display()))
             .with_context(|| self.shown("log"))?;
-        let mut child = detaching.spawn().with_context(|| program.display().to_string())?;
-        self.record(child.id()).inspect_err(|_| {
-            let _ = child.kill(); // No later command could find it. It may have ended already.
-        })
+        let spawned = detaching.stdin(Stdio::piped()).spawn();
+        let mut child = spawned.with_context(|| program.display().to_string())?;
+        self.record(child.id())?;
+        // Without this line it ends, because no later command could find it.
+        let _ = child.stdin.take().map(|mut input| input.write_all(b"\n")); // Its log says why not.
+        Ok(())
     }
 
     fn record(&self, pid: u32) -> Result<()> {
@@ -90,9 +92,11 @@ impl DetachedMember {
 
     /// Sends a signal, if the process runs.
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
-        match self.find().map(|process| kill_process(process.pid, signal)) {
-            None | Some(Err(Errno::SRCH)) => Ok(()),
-            Some(sent) => sent.with_context(|| self.shown("pid")),
+        let Some(Running { pid, .. }) = self.find() else { return Ok(()) };
+        // `ZK_JAVA` may be a script that forks. The first release gave its nodes no group of their own.
+        match kill_process_group(pid, signal).or_else(|_| kill_process(pid, signal)) {
+            Err(Errno::SRCH) => Ok(()),
+            sent => sent.with_context(|| self.shown("pid")),
         }
     }
 
@@ -143,10 +147,14 @@ pub(crate) fn own_binary() -> Result<PathBuf> {
     std::env::current_exe().context("cannot find this program")
 }
 
-/// Becomes `program`, in a session of its own. Returns only if that fails.
+/// Becomes `program`, in a session of its own, once its id is recorded. Returns only if that fails.
 pub(crate) fn detach(program: &OsString, arguments: &[OsString]) -> Error {
-    match setsid() {
-        Ok(_) => anyhow!("{}: {}", program.display(), Command::new(program).args(arguments).exec()),
-        Err(error) => anyhow!("setsid: {error}"),
+    if let Err(error) = setsid() {
+        return anyhow!("setsid: {error}");
     }
+    if io::stdin().read_exact(&mut [0]).is_err() {
+        return anyhow!("the command that starts {} has ended", program.display());
+    }
+    let error = Command::new(program).args(arguments).stdin(Stdio::null()).exec();
+    anyhow!("{}: {error}", program.display())
 }

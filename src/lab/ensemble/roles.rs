@@ -45,7 +45,7 @@ impl Srvr {
 
     /// Whether it takes writes.
     pub fn is_serving(&self) -> bool {
-        self.mode.as_deref().is_some_and(|mode| mode != "read-only")
+        matches!(self.role(), "leader" | "follower" | "observer" | "standalone")
     }
 
     pub fn is_leader(&self) -> bool {
@@ -79,7 +79,7 @@ pub fn await_answers(
             return Ok(());
         }
         let roles = ids.iter().zip(&answers).map(|(id, it)| format!("{id} ({})", it.role()));
-        let seconds = timeout.as_secs();
+        let seconds = timeout.as_secs_f64();
         let waited = start.elapsed();
         ensure!(
             waited < timeout,
