@@ -75,6 +75,9 @@ pub fn process_connect_request(
             server.role().revalidate_session(&**server.tracker(), cnxn, id, timeout_ms)
         } else {
             client_line!(Warn, "Incorrect password from /{} for session {id}", cnxn.remote());
+            if server.config().connections.mimics_java {
+                server.cnxns().close_session(id);
+            }
             Revalidation::Invalid
         };
     let session = match revalidation {

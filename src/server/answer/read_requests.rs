@@ -15,6 +15,7 @@ use std::sync::Arc;
 use crate::auth::{self, AclPolicy};
 use crate::cnxn::outbox::Segment;
 use crate::cnxn::server_cnxn::Splice;
+use crate::common::hash_order;
 use crate::common::log::client_lines::Shown;
 use crate::common::path_utils::top_namespace;
 use crate::jute::{Jute, OutputExt};
@@ -57,6 +58,8 @@ pub struct ReadContext<'a> {
     /// The names for a getChildren, see [`long_listing`](super::long_listing). Used if they are
     /// still true.
     pub children: Option<&'a Listing>,
+    /// Whether children come in the order of Java's `HashSet`.
+    pub has_hash_order: bool,
 }
 
 /// The result of a read. The output buffer has its body, if there is one.
@@ -277,7 +280,7 @@ fn listing<'a>(
     out: &mut Vec<u8>,
     splices: &mut Vec<Splice>,
 ) -> Result<NodeRef<'a>, Code> {
-    let Some(listing) = context.children else {
+    let Some(listing) = context.children.filter(|_| !context.has_hash_order) else {
         return children(context, path, watch, out, context.limits.listing);
     };
     let node = context.readable_node(path)?;
@@ -314,19 +317,32 @@ fn children<'a>(
     out.put_count(node.child_count());
     let end_max = out.len().saturating_add(bytes_max);
     let mut len = 0;
-    for child in node.child_nodes() {
+    let mut append = |child: NodeRef<'_>| {
         let name = child.name_bytes();
         len += name.len();
         out.put_bytes(Some(name));
-        if out.len() > end_max {
-            return Err(Code::MarshallingError);
-        }
+        if out.len() > end_max { Err(Code::MarshallingError) } else { Ok(()) }
+    };
+    if context.has_hash_order {
+        in_hash_order(&node).into_iter().try_for_each(&mut append)?;
+    } else {
+        node.child_nodes().try_for_each(&mut append)?;
     }
     if watch {
         context.tree.add_child_watch(path, context.watcher);
     }
     context.count_read(path, len);
     Ok(node)
+}
+
+/// The children as `DataNode` has them, in a `HashSet` that begins with 8 buckets.
+fn in_hash_order<'a>(node: &NodeRef<'a>) -> Vec<NodeRef<'a>> {
+    let mut children = Vec::from_iter(node.child_nodes());
+    children.reverse();
+    let hash =
+        |it: &NodeRef<'_>| hash_order::string_hash(&String::from_utf8_lossy(it.name_bytes()));
+    hash_order::sort(&mut children, 8, hash);
+    children
 }
 
 fn get_all_children_number(

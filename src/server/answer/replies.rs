@@ -241,6 +241,7 @@ fn read_context<'a>(
         limits: server.reply_limits(),
         watches_set: request.watches_set,
         children: request.children,
+        has_hash_order: server.config().connections.mimics_java,
     }
 }
 

@@ -466,6 +466,10 @@ impl SessionExpirer for ZooKeeperServer {
         );
         self.close_session(session.id());
     }
+
+    fn listens_after_stalls(&self) -> bool {
+        !self.config.connections.mimics_java
+    }
 }
 
 impl ContainerServer for ZooKeeperServer {

@@ -26,6 +26,9 @@ options! {
         /// comma list of further four letter words to allow, * = all
         four_lw_commands_whitelist: Option<String> = None => "4lw.commands.whitelist",
             shown "srvr only (+ isro when readonlymode.enabled)";
+        /// for tests of applications: behave as Java where an improvement would change their outcome,
+        /// and make java the default of failover. Not for production, and not in Java
+        mimics_java: bool = false => "mimicJava";
         /// serve read-only clients while LOOKING
         readonlymode_enabled: bool = false => "readonlymode.enabled" = "readonlymode.enabled",
             for "ensemble", by only_true;

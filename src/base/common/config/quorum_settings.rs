@@ -203,7 +203,9 @@ impl QuorumSettings {
         if cfg!(feature = "testing") {
             self.like_java = reader.system.get("likeJava").and_then(|run| run.parse().ok());
         }
-        if self.is_like_java() {
+        let is_javas_default = reader.system.boolean("zookeeper.mimicJava", false)
+            && reader.system.get("zookeeper.failover").is_none();
+        if self.is_like_java() || is_javas_default {
             self.maintenance.failover = Failover::Java;
         }
         self.maintenance.apply_failover(reader);

@@ -84,6 +84,7 @@ impl Server {
             limits,
             watches_set: 0,
             children,
+            has_hash_order: false,
         };
         let mut out = b"head".to_vec();
         let reply = process_read(&context, body, &mut out, &mut |_, _| {});
@@ -421,6 +422,7 @@ fn set_watches_tells_what_was_missed() {
         limits: ReplyLimits::default(),
         watches_set: 0,
         children: None,
+        has_hash_order: false,
     };
     let mut events = Vec::new();
     let body = RequestBody::SetWatches(request);
@@ -454,6 +456,7 @@ fn set_watches_says_nothing_of_what_may_not_be_read() {
             limits: ReplyLimits::default(),
             watches_set: 0,
             children: None,
+            has_hash_order: false,
         };
         let mut events = Vec::new();
         let body = RequestBody::SetWatches(request);

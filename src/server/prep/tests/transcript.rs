@@ -127,6 +127,7 @@ impl Replay {
             limits: ReplyLimits::default(),
             watches_set: 0,
             children: None,
+            has_hash_order: false,
         };
         let mut out = Vec::new();
         let reply = process_read(&context, body, &mut out, &mut |_, _| {});
