@@ -4,7 +4,6 @@
 //!
 //! The start reads from top to bottom: `run`, `initialize_and_run`, `run_from_config`.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use super::data_dir::{cleanup_manager, open_data_dir};
@@ -18,7 +17,6 @@ use super::service::{MainThread, raise_open_files_limit, start_audit};
 use super::start_failure::StartFailure;
 use super::temporary::Temporary;
 use super::zookeeper_server_main;
-use crate::admin::Agent;
 use crate::common::config::{
     AuditSettings, ConfigError, Configuration, LoggingSettings, QuorumSettings, SystemProperties,
 };
@@ -51,7 +49,8 @@ Arguments:
 Options:
   -Dname=value  A system property, also from SERVER_JVMFLAGS and JVMFLAGS
   --temporary   For tests: free ports on 127.0.0.1, and a temporary directory. Prints one line of JSON
-                when it serves. Ends and removes its data when its standard input closes
+                when it serves. Ends and removes its data when its standard input closes. The lines
+                stop, start and restart there keep its ports and data
   -h, --help    Print help
 With -javaagent for jmx_exporter or Jolokia, it serves that agent's port. Other flags count as
 flags for a JVM, and are ignored. So is the name of Java's main class.
@@ -100,10 +99,20 @@ fn initialize_and_run(args: Vec<String>) -> ExitCode {
                     "Either no config or no quorum defined in config, running in standalone mode"
                 );
             }
-            zookeeper_server_main::run_from_config(&main, invocation)
+            run_standalone(&main, &invocation)
         }
     };
     main.exit(outcome)
+}
+
+/// Only a temporary server runs more than once.
+fn run_standalone(main: &MainThread, invocation: &Invocation) -> Result<ExitCode, StartFailure> {
+    loop {
+        let code = zookeeper_server_main::run_from_config(main, invocation.clone())?;
+        if let Some(code) = main.await_restart(code) {
+            return Ok(code);
+        }
+    }
 }
 
 /// `QuorumPeerMain.runFromConfig`: runs a member until it is told to stop or fails.
@@ -113,7 +122,8 @@ fn run_from_config(
     settings: QuorumSettings,
     membership: CurrentMembership,
 ) -> Result<ExitCode, StartFailure> {
-    let Invocation { config, reloader, agents, .. } = invocation;
+    let agents = invocation.agents();
+    let Invocation { config, reloader, .. } = invocation;
     log::info!("Starting quorum peer, myid={}", settings.server_id);
     let metrics_provider = start_metrics_provider(&config)?;
     let snap_log = open_data_dir(&config)?;
@@ -186,8 +196,7 @@ fn parse_config(args: Vec<String>) -> Result<(Invocation, Mode), ExitCode> {
     raise_open_files_limit();
     let config = Arc::new(configuration.server);
     let reloader = Reloader::new(&args, system, &config);
-    let conf = if let [file] = args.as_slice() { Some(Path::new(file)) } else { None };
-    let agents = line.agents.iter().map(|flag| Agent::read(flag, Path::new(""), conf)).collect();
+    let conf = if let [file] = args.as_slice() { Some(file.into()) } else { None };
     let mode = match configuration.quorum {
         Some(settings) => match CurrentMembership::configured(&settings) {
             Ok(membership) => Mode::Distributed(Box::new(settings), membership),
@@ -195,7 +204,7 @@ fn parse_config(args: Vec<String>) -> Result<(Invocation, Mode), ExitCode> {
         },
         None => Mode::Standalone,
     };
-    Ok((Invocation { config, reloader, agents, temporary }, mode))
+    Ok((Invocation { config, reloader, agent_flags: line.agents.clone(), conf, temporary }, mode))
 }
 
 /// The part of a flag that may be logged. Leaves out values, which may hold a password

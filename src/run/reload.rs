@@ -21,6 +21,7 @@ const MOVED: [&str; 5] =
     ["clientPort", "clientPortAddress", "secureClientPort", "secureClientPortAddress", "peerType"];
 
 /// The source of the configuration, and what is in effect of it.
+#[derive(Clone)]
 pub(super) struct Reloader {
     args: Vec<String>,
     system: SystemProperties,

@@ -9,6 +9,7 @@
 //! replies, then the timers. A failed start ends in the same way.
 
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use super::admin::Admin;
@@ -43,11 +44,21 @@ pub(super) trait Serving: Sized {
 }
 
 /// What the command line and the configuration ask for.
+#[derive(Clone)]
 pub(super) struct Invocation {
     pub(super) config: Arc<ServerConfig>,
     pub(super) reloader: Reloader,
-    pub(super) agents: Vec<Agent>,
+    /// The flags `-javaagent`, and the `zoo.cfg` beside which their files may be.
+    pub(super) agent_flags: Vec<String>,
+    pub(super) conf: Option<PathBuf>,
     pub(super) temporary: Option<Arc<Temporary>>,
+}
+
+impl Invocation {
+    pub(super) fn agents(&self) -> Vec<Agent> {
+        let read = |flag: &String| Agent::read(flag, Path::new(""), self.conf.as_deref());
+        self.agent_flags.iter().map(read).collect()
+    }
 }
 
 /// The metrics, with their page for Prometheus if that is configured.

@@ -1,6 +1,7 @@
 //! The main thread of a server: handles signals, waits for the end, and returns the exit code (Java:
 //! `quorumPeer.join`, `ZooKeeperServerShutdownHandler`).
 
+use std::cell::{Cell, OnceCell};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,7 @@ use super::reload::Reloader;
 use super::server_process::{ServerProcess, Serving};
 use super::signals;
 use super::start_failure::{StartFailure, unexpected};
-use super::temporary::{Temporary, watch_input};
+use super::temporary::{Order, Temporary, watch_input};
 use crate::admin::Reloaded;
 use crate::common::config::{AuditSettings, ServerConfig, SystemProperties};
 use crate::common::log::logging;
@@ -40,8 +41,9 @@ pub(super) fn raise_open_files_limit() {
 /// What wakes the main thread. All but a reload stop the server.
 enum Event {
     Signal(i32),
-    /// Only for a temporary server.
+    /// Only for a temporary server, as is the next.
     InputClosed,
+    Order(Order),
     Failure(ExitCode),
     /// By SIGHUP, or by an admin command that waits for the outcome.
     Reload(Option<Sender<Result<Reloaded, String>>>),
@@ -77,32 +79,16 @@ pub(super) fn start_audit(
     })
 }
 
-/// Tells the parent of a temporary server that it serves, and watches for the end of the parent.
-fn attach_to_parent(
-    temporary: &Temporary,
-    process: &ServerProcess,
-    stop: &Sender<Event>,
-) -> Option<StoppableThread> {
-    let (port, admin) = process.ports();
-    let on_closed = stop.clone();
-    let watcher = temporary.announce(port, admin).and_then(|()| {
-        watch_input(move || {
-            let _ = on_closed.send(Event::InputClosed); // Main has gone: it is stopping already.
-        })
-    });
-    if let Err(error) = &watcher {
-        log::error!("The temporary server cannot report to its parent: {error}");
-        let _ = stop.send(Event::Failure(ExitCode::UnexpectedError)); // The caller has the receiver.
-    }
-    watcher.ok()
-}
-
 /// What the main thread has from before the start until the exit.
 pub(super) struct MainThread {
     shared: Arc<Shared>,
     events: Receiver<Event>,
     signals: Handle,
     _signal_handler: OwnedThread,
+    /// The reader of a temporary server's standard input, which outlasts restarts.
+    input: OnceCell<StoppableThread>,
+    /// The order for which a temporary server has stopped.
+    order: Cell<Option<Order>>,
 }
 
 /// What the main thread shares with the thread `SignalHandler`.
@@ -136,7 +122,14 @@ impl MainThread {
             handler.handle_signals(signals);
         });
         let thread = spawned.map_err(cannot_handle)?;
-        Ok(MainThread { shared, events, signals: handle, _signal_handler: thread })
+        Ok(MainThread {
+            shared,
+            events,
+            signals: handle,
+            _signal_handler: thread,
+            input: OnceCell::new(),
+            order: Cell::new(None),
+        })
     }
 
     /// The audit log, if it is on.
@@ -159,9 +152,7 @@ impl MainThread {
         self.add_start_audit_log();
         self.shared.stops_in_order.store(true, Ordering::SeqCst);
         let to_main = self.shared.to_main.clone();
-        let temporary = self.shared.temporary.as_ref();
-        let _input =
-            temporary.and_then(|temporary| attach_to_parent(temporary, &process, &to_main));
+        self.attach_to_parent(&process);
         process.admin.process.set_reload(Box::new(move |outcome| {
             let _ = to_main.send(Event::Reload(Some(outcome))); // The asker sees the end.
         }));
@@ -170,6 +161,9 @@ impl MainThread {
             audit.server_stops();
         }
         process.shutdown(serving);
+        if self.order.get().is_some() {
+            return code;
+        }
         // Failures during the shutdown count too.
         for event in self.events.try_iter() {
             if let Event::Failure(failure) = event
@@ -179,6 +173,44 @@ impl MainThread {
             }
         }
         code
+    }
+
+    /// After [`join`](Self::join): waits while a temporary server is stopped by an order. Returns the exit
+    /// code, or none if the server is to start again.
+    pub(super) fn await_restart(&self, code: ExitCode) -> Option<ExitCode> {
+        let (Some(order), Some(temporary)) = (self.order.take(), &self.shared.temporary) else {
+            return Some(code);
+        };
+        for event in std::iter::once(Event::Order(order)).chain(&self.events) {
+            match event {
+                Event::Order(Order::Start | Order::Restart) => return None,
+                Event::Order(Order::Stop) if temporary.announce_stop().is_ok() => {}
+                Event::Reload(_) => {}
+                Event::Failure(failure) => return Some(failure),
+                Event::Order(Order::Stop) | Event::InputClosed | Event::Signal(_) => break,
+            }
+        }
+        Some(code)
+    }
+
+    /// Tells the parent of a temporary server that it serves, and watches its orders and its end.
+    fn attach_to_parent(&self, process: &ServerProcess) {
+        let Some(temporary) = &self.shared.temporary else { return };
+        let (port, admin) = process.ports();
+        let to_main = self.shared.to_main.clone();
+        let on_input = move |order: Option<Order>| {
+            let _ = to_main.send(order.map_or(Event::InputClosed, Event::Order)); // Main is stopping.
+        };
+        let attached = temporary.announce(port, admin).and_then(|()| {
+            if self.input.get().is_none() {
+                let _ = self.input.set(watch_input(on_input)?); // It is empty.
+            }
+            Ok(())
+        });
+        if let Err(error) = attached {
+            log::error!("The temporary server cannot report to its parent: {error}");
+            let _ = self.shared.to_main.send(Event::Failure(ExitCode::UnexpectedError)); // We have the receiver.
+        }
     }
 
     /// `ZKAuditProvider.addZKStartStopAuditLog`.
@@ -211,6 +243,11 @@ impl MainThread {
                 }
                 Ok(Event::InputClosed) => {
                     log::warn!("The temporary server stops: its standard input has closed");
+                    return ExitCode::ExecutionFinished;
+                }
+                Ok(Event::Order(Order::Start)) => self.attach_to_parent(process),
+                Ok(Event::Order(order)) => {
+                    self.order.set(Some(order));
                     return ExitCode::ExecutionFinished;
                 }
                 Ok(Event::Failure(code)) => return code,

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 use super::start_failure::StartFailure;
 use crate::common::config::{ConfigError, Configuration, Machine, SystemProperties};
+use crate::common::net::reserved_port::Port;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, StoppableThread};
@@ -26,7 +27,6 @@ const FLAG: &str = "--temporary";
 
 /// With the short tick a test can let a session expire within a second.
 const SETTINGS: &str = "\
-clientPort=0
 clientPortAddress=127.0.0.1
 tickTime=100
 maxSessionTimeout=600000
@@ -34,12 +34,9 @@ maxClientCnxns=0
 ";
 
 /// Each counts unless the user sets it.
-const PROPERTIES: [(&str, &str); 9] = [
+const PROPERTIES: [(&str, &str); 6] = [
     ("zookeeper.admin.serverAddress", "127.0.0.1"),
-    ("zookeeper.admin.serverPort", "0"),
     ("zookeeper.4lw.commands.whitelist", "*"),
-    ("zookeeper.extendedTypesEnabled", "true"),
-    ("znode.container.checkIntervalMs", "100"),
     ("zookeeper.preAllocSize", "256"),
     ("zookeeper.forceSync", "no"),
     ("zookeeper.log.level", "WARN"),
@@ -47,11 +44,29 @@ const PROPERTIES: [(&str, &str); 9] = [
     ("zookeeper.log.level.AdminServer", "ERROR"),
 ];
 
+/// The same, unless the server mimics Java. Curator's recipes do not expect to lose a container so soon.
+const UNLIKE_JAVA: [(&str, &str); 2] =
+    [("zookeeper.extendedTypesEnabled", "true"), ("znode.container.checkIntervalMs", "100")];
+
+/// A line on the standard input.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    Start,
+    Stop,
+    Restart,
+}
+
+/// More is no order.
+const LINE_BYTES_MAX: usize = 64;
+
 /// The directory of a temporary server, which is removed when this is dropped.
 pub(super) struct Temporary {
     dir: TempDir,
     /// The standard output that the process began with.
     parent: File,
+    /// These stay reserved while the server is stopped.
+    client_port: Port,
+    _admin_port: Port,
 }
 
 impl Temporary {
@@ -80,12 +95,17 @@ impl Temporary {
             .tempdir()?;
         let parent = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         rustix::stdio::dup2_stdout(io::stderr())?;
-        for (name, value) in PROPERTIES {
+        let client_port = Port::claim()?;
+        let admin_port = Port::claim()?;
+        let admin = ("zookeeper.admin.serverPort", &*admin_port.number().to_string());
+        let is_unlike_java = !system.boolean("zookeeper.mimicJava", false);
+        let unlike_java = UNLIKE_JAVA.into_iter().filter(|_| is_unlike_java);
+        for (name, value) in PROPERTIES.into_iter().chain(unlike_java).chain([admin]) {
             if system.get(name).is_none() {
                 system.set(name, value);
             }
         }
-        Ok(Temporary { dir, parent })
+        Ok(Temporary { dir, parent, client_port, _admin_port: admin_port })
     }
 
     pub(super) fn configuration(
@@ -93,7 +113,7 @@ impl Temporary {
         system: &SystemProperties,
     ) -> Result<Configuration, ConfigError> {
         // The real name need not be text that a configuration file can hold.
-        let text = format!("{SETTINGS}dataDir=/\n");
+        let text = format!("{SETTINGS}dataDir=/\nclientPort={}\n", self.client_port.number());
         let mut configuration = Configuration::from_file(text.as_bytes(), FLAG, system, &Machine)?;
         configuration.server.data_dir = self.dir.path().to_owned();
         configuration.server.data_log_dir = self.dir.path().to_owned();
@@ -112,20 +132,28 @@ impl Temporary {
         (&self.parent).write_all(format!("{line}\n").as_bytes())
     }
 
+    /// Answers [`Order::Stop`].
+    pub(super) fn announce_stop(&self) -> io::Result<()> {
+        (&self.parent).write_all(b"{\"stopped\":true}\n")
+    }
+
     /// For a process that exits without dropping this.
     pub(super) fn remove_dir(&self) {
         let _ = fs::remove_dir_all(self.dir.path()); // Nobody is left to try again.
     }
 }
 
-/// Calls `on_closed` at the end of standard input, unless the result is dropped before.
+/// Calls `on_input` with each order, and with none at the end of standard input, until the result is
+/// dropped.
 pub(super) fn watch_input(
-    on_closed: impl FnOnce() + Send + 'static,
+    on_input: impl Fn(Option<Order>) + Send + 'static,
 ) -> io::Result<StoppableThread> {
     let stop = StopSignal::default();
     let stopped = stop.descriptor()?;
     let watcher = thread::spawn("StdinWatcher", thread::STACK_BYTES, move || {
         let input = io::stdin();
+        let mut lines = Lines::default();
+        let mut chunk = [0_u8; 4096];
         loop {
             let mut fds =
                 [PollFd::new(&stopped, PollFlags::IN), PollFd::new(&input, PollFlags::IN)];
@@ -133,11 +161,41 @@ pub(super) fn watch_input(
             if !fds[0].revents().is_empty() {
                 return;
             }
-            match polled.and_then(|_| rustix::io::read(&input, &mut [0_u8; 4096])) {
-                Ok(1..) | Err(Errno::INTR | Errno::AGAIN) => {}
-                Ok(0) | Err(_) => return on_closed(),
+            match polled.and_then(|_| rustix::io::read(&input, &mut chunk)) {
+                Err(Errno::INTR | Errno::AGAIN) => {}
+                Ok(0) | Err(_) => return on_input(None),
+                Ok(count) => {
+                    let orders = chunk.iter().take(count).filter_map(|byte| lines.push(*byte));
+                    orders.for_each(|order| on_input(Some(order)));
+                }
             }
         }
     })?;
     Ok(StoppableThread::new(stop, watcher))
+}
+
+/// Finds the orders in the standard input.
+#[derive(Default)]
+struct Lines {
+    line: Vec<u8>,
+    has_warned: bool,
+}
+
+impl Lines {
+    fn push(&mut self, byte: u8) -> Option<Order> {
+        if byte != b'\n' {
+            self.line
+                .extend((self.line.len() < LINE_BYTES_MAX).then_some(byte.to_ascii_lowercase()));
+            return None;
+        }
+        match std::mem::take(&mut self.line).trim_ascii() {
+            b"start" => return Some(Order::Start),
+            b"stop" => return Some(Order::Stop),
+            b"restart" => return Some(Order::Restart),
+            b"" => {}
+            _ if std::mem::replace(&mut self.has_warned, true) => {}
+            _ => log::warn!("Ignoring lines of the standard input but start, stop and restart"),
+        }
+        None
+    }
 }

@@ -23,7 +23,8 @@ pub(super) fn run_from_config(
     main: &MainThread,
     invocation: Invocation,
 ) -> Result<ExitCode, StartFailure> {
-    let Invocation { config, reloader, agents, .. } = invocation;
+    let agents = invocation.agents();
+    let Invocation { config, reloader, .. } = invocation;
     log::info!("Starting server");
     let metrics_provider = start_metrics_provider(&config)?;
     let snap_log = open_data_dir(&config)?;

@@ -1,17 +1,18 @@
 //! `zabkeeper server --temporary`, as the tests of another program use it.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
-use zabkeeper::client::ZooKeeper;
-use zabkeeper::proto::{Acl, CreateMode};
+use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper};
+use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use crate::support::outcome::zabkeeper;
+use crate::support::server::{Setup, Target, TestServer, java_home};
 use crate::support::{LONG_SESSION_MS, TIMEOUT, wait_until};
 
 /// A server, its line, and its `TMPDIR`.
@@ -21,9 +22,19 @@ fn start(flags: &[&str]) -> (Child, Value, TempDir) {
     command.args(["server", "--temporary"]).args(flags).env("TMPDIR", dir.path());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
+    let line = next_line(&mut child);
+    (child, line, dir)
+}
+
+fn next_line(child: &mut Child) -> Value {
     let mut line = String::new();
     BufReader::with_capacity(1, child.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-    (child, serde_json::from_str(&line).unwrap(), dir)
+    serde_json::from_str(&line).unwrap()
+}
+
+fn order(child: &mut Child, text: &str) -> Value {
+    child.stdin.as_mut().unwrap().write_all(text.as_bytes()).unwrap();
+    next_line(child)
 }
 
 fn assert_ends_without_a_trace(mut child: Child, dir: &TempDir) {
@@ -70,4 +81,59 @@ fn it_warns_of_the_users_settings_but_not_of_its_own() {
     let log = zabkeeper("server --temporary -Dzookeeper.skipACL=yes").err;
     assert!(log.contains("skipACL=yes"), "{log}");
     assert!(!["forceSync", "dataDir", "Everybody"].iter().any(|it| log.contains(it)), "{log}");
+}
+
+#[test]
+fn it_restarts_with_its_ports_and_data() {
+    let (mut child, line, dir) = start(&[]);
+    let servers = line["servers"].as_str().unwrap();
+    let mut zk = ZooKeeper::connect(servers, LONG_SESSION_MS, TIMEOUT).unwrap();
+    zk.create("/kept", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
+    assert_eq!(order(&mut child, "no order\n\n Restart\r\n"), line);
+    zk.ping().expect_err("its connection has closed");
+    assert_eq!(order(&mut child, "stop\n"), json!({"stopped": true}));
+    assert!(ZooKeeper::connect(servers, LONG_SESSION_MS, TIMEOUT).is_err());
+    assert_eq!(order(&mut child, "start\nstart\n"), line);
+    assert_eq!(next_line(&mut child), line);
+    let session = zk.credentials();
+    let mut zk = ZooKeeper::reattach(servers, LONG_SESSION_MS, &session, Zxid(0), TIMEOUT).unwrap();
+    assert!(zk.exists("/kept", false).unwrap().is_some());
+    order(&mut child, "stop\n");
+    drop(child.stdin.take());
+    assert_ends_without_a_trace(child, &dir);
+}
+
+/// What a client sees of the differences that `mimicJava` turns off.
+fn outcomes(server: &str) -> (Vec<Vec<String>>, bool, bool) {
+    let mut zk = ZooKeeper::connect(server, LONG_SESSION_MS, TIMEOUT).unwrap();
+    let open = Acl::open_unsafe();
+    let mut lists = Vec::new();
+    zk.create("/a", None, &open, CreateMode::Persistent).unwrap();
+    for _ in 0..100 {
+        zk.create("/a/é-", None, &open, CreateMode::PersistentSequential).unwrap();
+        // The second list comes from the cache.
+        lists.extend([(); 2].map(|()| zk.children("/a", false).unwrap()));
+    }
+    let has_ttl = zk.create_ttl("/ttl", None, &open, CreateMode::PersistentWithTtl, 1).is_ok();
+    let wrong = SessionCredentials { passwd: [7; 16], ..zk.credentials() };
+    let refused = ZooKeeper::reattach(server, LONG_SESSION_MS, &wrong, Zxid(0), TIMEOUT);
+    assert!(matches!(refused, Err(ClientError::SessionExpired)));
+    (lists, has_ttl, zk.ping().is_ok())
+}
+
+#[test]
+fn with_one_option_a_client_sees_what_it_sees_of_java() {
+    if java_home().is_none() {
+        return;
+    }
+    let java = TestServer::start(Target::Java, &Setup::new(&["maxSessionTimeout=600000"], &[]));
+    let expected = outcomes(&java.connect_string());
+    for (flags, is_like) in [(&["-Dzookeeper.mimicJava=true"][..], true), (&[], false)] {
+        let (mut child, line, dir) = start(flags);
+        let found = outcomes(line["servers"].as_str().unwrap());
+        let are_equal = [found.0 == expected.0, found.1 == expected.1, found.2 == expected.2];
+        assert_eq!(are_equal, [is_like; 3], "{flags:?}");
+        drop(child.stdin.take());
+        assert_ends_without_a_trace(child, &dir);
+    }
 }
