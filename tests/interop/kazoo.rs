@@ -58,21 +58,6 @@ fn scenario(name: &str) {
     }
 }
 
-#[test]
-fn the_pytest_fixture_of_the_manual_works_and_leaves_nothing() {
-    let Some(python) = python() else { return };
-    let (_, code) =
-        include_str!("../../docs/start/test-server.md").split_once("```python\n").unwrap();
-    let [project, data] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    std::fs::write(project.path().join("test_app.py"), code.split_once("```").unwrap().0).unwrap();
-    let mut pytest = Command::new(python);
-    pytest.args(["-m", "pytest"]).current_dir(&project).env("TMPDIR", data.path());
-    pytest.env("PATH", Path::new(env!("CARGO_BIN_EXE_zabkeeper")).parent().unwrap());
-    let (is_done, output) = run(&mut pytest, Duration::from_secs(90));
-    assert!(is_done && output.contains("1 passed"), "{output}");
-    assert_eq!(std::fs::read_dir(&data).unwrap().count(), 0);
-}
-
 macro_rules! scenarios {
     ($($name:ident)*) => {$(
         #[test]

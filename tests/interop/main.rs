@@ -22,6 +22,7 @@ mod harness {
 
 mod c_client;
 mod certificates;
+mod failures;
 mod java_client;
 mod kazoo;
 mod maintenance;

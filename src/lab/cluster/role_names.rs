@@ -36,7 +36,7 @@ struct Resolver<'a> {
     known: Vec<(String, NodeId)>,
 }
 
-/// Waits for an election that is under way.
+/// Waits for an election, if there is one.
 pub(super) fn resolve(dir: &Directory, command: &mut Command) -> Result {
     let usage = match command {
         Command::Stop(_) | Command::Kill(_) | Command::Pause(_) => Use::Halts,

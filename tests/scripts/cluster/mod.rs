@@ -8,6 +8,7 @@ mod port_blocks;
 mod refusals;
 mod roll;
 mod secured;
+mod temporary;
 mod trace;
 
 use std::fs;
