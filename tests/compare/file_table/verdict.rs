@@ -90,7 +90,8 @@ fn repair(player: &Player, played: &Played, id: usize) -> Result<String, String>
     if sums[earlier - 1] != sums[earlier] {
         return Err(format!("server {id} has refused, and changed a file"));
     }
-    if !steps.iter().any(|seen| seen.notes.concat().contains("zabkeeper doctor")) {
+    let log = std::fs::read_to_string(played.member_dir(id).join("server.log")).unwrap();
+    if !log.contains("zabkeeper doctor") {
         return Err(format!("server {id} has refused, and named no repair"));
     }
     let Implementation::Zabkeeper { binary } = &player.program else { unreachable!() };
