@@ -131,6 +131,12 @@ impl ProcessView {
     /// Called when the shutdown begins.
     pub fn shutdown_begins(&self) {
         self.is_stopping.store(true, Ordering::Release);
+    }
+
+    /// Called at a signal, whose sender may go on to change the files. After a failure nobody does, and a
+    /// snapshot that is being written may have the only copy of the data.
+    pub fn stop_is_ordered(&self) {
+        self.shutdown_begins();
         self.slot.own_files().inspect(|files| files.shutdown.stop());
     }
 

@@ -223,7 +223,7 @@ impl ServerProcess {
 
     /// Reports "not ready", and lets other members take over the work of this one.
     pub(super) fn prepare_stop(&self, serving: &impl Serving) {
-        self.admin.process.shutdown_begins();
+        self.admin.process.stop_is_ordered();
         serving.prepare_stop();
     }
 

@@ -76,6 +76,21 @@ fn idle_members_save_their_data_and_java_opens_them() {
 }
 
 #[test]
+fn a_server_that_ends_without_its_log_directory_finishes_the_due_snapshot() {
+    let logs = tempfile::tempdir().unwrap();
+    let log_dir = format!("dataLogDir={}", logs.path().display());
+    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z]).conf(&log_dir).conf("snapCount=100"));
+    let mut client = cluster.node(1).session();
+    // Such a snapshot takes longer than the next write.
+    (0..30).for_each(|n| create(&mut client, &format!("/{n}"), &vec![7; 1_000_000]));
+    shell(logs.path(), "rm -r version-2");
+    assert!((0..200).any(|_| client.set("/", None, -1).is_err()));
+    assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(1));
+    cluster.start_all();
+    assert_children(&cluster, "/", 31);
+}
+
+#[test]
 fn a_compressed_log_counts_as_lost() {
     let mut cluster = start_with_znodes(&ClusterSetup::new(&[Z]).conf("preAllocSize=100"));
     on_all(&cluster, "gzip version-2/log.*");
