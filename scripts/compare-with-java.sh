@@ -46,7 +46,7 @@ target=${CARGO_TARGET_DIR:-$root/target}
 out=$target/compare-with-java
 random=1000 ops=200 seed=1 histories=1 jobs=$((($(nproc) + 1) / 2))
 zookeeper='' install='' quick='' no_data_dirs='' no_operators='' no_bench='' figures='' json='' html='' left='' right=''
-bench_rows=get8,get1,set8,create8,single,connect,children,watch,idle-rss,start-empty
+bench_rows=get8,get1,set8,create8,single,single-get,connect,children,watch,idle-rss,start-empty
 no_protocol=''
 scenarios=()
 

@@ -9,7 +9,7 @@ usage() {
     cat <<'USAGE'
 Usage: scripts/bench/profile.sh [OPTION]...
 
-  --rows LIST      only these workloads, separated by commas (--list names them)
+  --rows LIST      only these of the benchmark's rows, separated by commas (--list names them)
   --duration S     seconds for each of the four measurements of a workload (default 5)
   --functions N    length of the table of functions (default 25)
   --dir DIR        directory for data, removed afterwards (default: below TMPDIR)
@@ -25,10 +25,11 @@ ZABKEEPER is the binary to profile; by default target/release/zabkeeper, built w
 USAGE
 }
 
-rows_all=(get8 get1 set8 create8 mixed8 watch set8x3 create8x3 set8x5 set1x3 mixed1x3 multi1x3
-    large1x3 singlex3)
-
 root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd)
+# The rows of the benchmark that are one load on plain servers, as "NAME|TITLE|SERVERS|ARGUMENTS".
+loads=$(awk -F ' *[|] *' '$2 ~ /^(one|three)$/ && sub(/^(long )?(load|bulk) /, "", $3) {
+    print $1 "|" $5 "|" ($2 == "one" ? 1 : 3) "|" $3 }' "$root/scripts/bench/rows.txt")
+mapfile -t rows_all < <(cut -d '|' -f 1 <<<"$loads")
 rows=${rows_all[*]}
 duration=5 functions=25 parent=${TMPDIR:-/tmp} install=''
 # Seconds of load before the first measurement.
@@ -351,25 +352,7 @@ profile() { # TITLE HOW_MANY BENCH_ARGUMENT...
 
 echo "$(nproc) CPUs, Linux $(uname -r), commit $(commit), build $(build_of "$bin")"
 for row in $rows; do
-    case $row in
-    get8) profile 'getData, 100 sessions, window 8' 1 get ;;
-    get1) profile 'getData, 100 sessions, window 1' 1 get --window 1 ;;
-    set8) profile 'setData, 100 sessions, window 8' 1 set ;;
-    create8) profile 'create, 100 sessions, window 8' 1 create ;;
-    mixed8) profile '90 % getData, 10 % setData, 100 sessions, window 8' 1 mixed ;;
-    watch) profile 'one-shot watches of 100 sessions on one node' 1 watch ;;
-    set8x3) profile 'three nodes: setData, 100 sessions, window 8' 3 set ;;
-    create8x3) profile 'three nodes: create, 100 sessions, window 8' 3 create ;;
-    set8x5) profile 'five nodes: setData, 100 sessions, window 8' 5 set ;;
-    set1x3) profile 'three nodes: setData, 100 sessions, window 1' 3 set --window 1 ;;
-    mixed1x3) profile 'three nodes: 90 % getData, 100 sessions, window 1' 3 mixed --window 1 ;;
-    multi1x3)
-        profile 'three nodes: multis of ten creates or deletes, 100 sessions, window 1' 3 \
-            multi --create --retain 100 --window 1
-        ;;
-    large1x3)
-        profile 'three nodes: setData of 10 KB, 100 sessions, window 1' 3 set --size 10000 --window 1
-        ;;
-    singlex3) profile 'three nodes: setData of one session, window 1' 3 set --sessions 1 --window 1 ;;
-    esac
+    IFS='|' read -r _ title count arguments < <(grep "^$row|" <<<"$loads")
+    # shellcheck disable=SC2086 # Several words.
+    profile "$row: $title" "$count" $arguments
 done

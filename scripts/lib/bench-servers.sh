@@ -1,9 +1,5 @@
 # Starts and stops the servers of the benchmarks, in a directory below $parent that is removed at the end.
-# To be sourced after bench-common.sh. A KIND is java, ours, baseline for the binary in $baseline, or
-# shared for ours with few dedicated threads.
-#
-# With needs_admin set, our ensembles have admin servers. With needs_relay set, their members reach each
-# other through proxies.
+# To be sourced after bench-common.sh. A KIND is java, ours, or baseline for the binary in $baseline.
 # shellcheck shell=bash disable=SC2034,SC2154 # The caller sets those, and reads these.
 
 # shellcheck source=scripts/lib/java-common.sh
@@ -12,8 +8,10 @@
 # The selected server or ensemble. The process that was launched may be the parent of the server.
 launched='' server_pid='' server_dir='' port='' cluster='' servers=''
 java_release=''
-# Further options for the JVM of one server. An ensemble takes JAVA_OPTS.
-single_java_options=()
+# For a standalone server: the command that it runs under, and its options for a JVM. An ensemble takes JAVA_OPTS.
+server_wrapper=() single_flags=()
+# Further options of each load.
+client_options=()
 
 # ---------------------------------------------------------------- a place to work, left clean
 
@@ -32,15 +30,16 @@ make_work() {
 cleanup() {
     local status=$? dir job
     trap - EXIT
+    trap : INT TERM # A second signal must not leave servers behind.
     for dir in "$work"/*/; do remove_servers "${dir%/}" || true; done
     for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
+    exec 3>&- 5>&- # The input of a temporary server or a shell.
+    wait
     rm -rf "$work"
     exit "$status"
 }
 
 # ---------------------------------------------------------------- the programs
-
-shared_setting=dedicatedConnectionThreads=$((2 * $(nproc)))
 
 binary_of() { if [[ $1 == baseline ]]; then echo "$baseline"; else echo "$bin"; fi; }
 
@@ -89,11 +88,22 @@ select_servers() {
 remove_servers() { # DIR
     select_servers "$1"
     stop_server
+    [[ ! -e $1/children ]] || end_children
     remove_cluster
 }
 
+# The members that the script has started again as its own children.
+end_children() {
+    local children
+    mapfile -t children <"$cluster/children"
+    kill -KILL "${children[@]}" 2>/dev/null || true
+    wait "${children[@]}" 2>/dev/null || true
+}
+
 # measure_servers ARG...: a run against the selected servers.
-measure_servers() { run_bench "$@" --servers "$servers" --server-pid "${server_pid:-$(pids)}"; }
+measure_servers() {
+    run_bench "$@" --servers "$servers" --server-pid "${server_pid:-$(pids)}" "${client_options[@]}"
+}
 
 # ---------------------------------------------------------------- a standalone server
 
@@ -111,17 +121,16 @@ start_server() {
         echo "clientPort=$port"
         echo "maxClientCnxns=0"
         echo "admin.enableServer=false"
-        [[ $kind != shared ]] || echo "$shared_setting"
         printf '%s\n' "$@"
     } >"$dir/zoo.cfg"
-    local command=("$(binary_of "$kind")" server)
+    local command=("$(binary_of "$kind")" server "$dir/zoo.cfg" "${single_flags[@]}")
     if [[ $kind == java ]]; then
         find_java "-Xmx$heap" "-XX:+Use$(collector_name)GC" -verbose:gc -XX:+ExitOnOutOfMemoryError \
-            "${single_java_options[@]}"
-        command=("${java_command[@]}")
+            "${single_flags[@]}"
+        command=("${java_command[@]}" "$dir/zoo.cfg")
     fi
     started=$(now_s) started_kind=$kind
-    "${command[@]}" "$dir/zoo.cfg" >>"$dir/server.log" 2>&1 &
+    "${server_wrapper[@]}" "${command[@]}" >>"$dir/server.log" 2>&1 &
     echo "$! $! $port" >"$dir/process"
     select_servers "$dir"
 }
@@ -152,7 +161,6 @@ stop_server() {
     [[ -n $launched ]] || return 0
     local waited=0
     kill "${server_pid:-$launched}" 2>/dev/null || true
-    kill -CONT "${server_pid:-$launched}" 2>/dev/null || true # It may be paused.
     while kill -0 "$launched" 2>/dev/null; do
         ((waited += 1))
         if ((waited > 300)); then
@@ -163,48 +171,6 @@ stop_server() {
     wait "$launched" 2>/dev/null || true
     rm -f "$server_dir/process"
     launched='' server_pid=''
-}
-
-rss_mib() { awk '/^VmRSS:/ { printf "%.1f", $2 / 1024 }' "/proc/$server_pid/status"; }
-
-# The newest snapshot's name, when its size has stopped growing.
-wait_for_snapshot() {
-    local dir=$1 last='' now waited
-    for ((waited = 0; waited < 120; waited++)); do
-        now=$(find "$dir/data/version-2" -name 'snapshot.*' ! -name '*.tmp*' -size +1024k \
-            -printf '%f %s\n' | sort | tail -n 1)
-        if [[ -n $now && $now == "$last" ]]; then
-            return 0
-        fi
-        last=$now
-        sleep 1
-    done
-    return 1
-}
-
-# The key, and a certificate that both servers and the generator trust and show.
-make_certificate() {
-    local key=(-newkey rsa:2048)
-    [[ $tls_key == rsa ]] || key=(-newkey ec -pkeyopt ec_paramgen_curve:prime256v1)
-    command -v openssl >/dev/null || die "openssl is needed for the rows with TLS"
-    openssl req -x509 "${key[@]}" -nodes -days 30 -subj /CN=localhost \
-        -addext subjectAltName=DNS:localhost,IP:127.0.0.1 \
-        -keyout "$work/key.pem" -out "$work/trust.pem" 2>/dev/null
-    cat "$work/key.pem" "$work/trust.pem" >"$work/server.pem"
-}
-
-# Sets secure_port, and tls_lines for zoo.cfg. It reads tls_key and tls_client_auth.
-prepare_tls() {
-    [[ -e $work/server.pem ]] || make_certificate
-    secure_port=$(free_port)
-    tls_lines=(
-        "secureClientPort=$secure_port"
-        "secureClientPortAddress=127.0.0.1"
-        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"
-        "ssl.keyStore.location=$work/server.pem"
-        "ssl.trustStore.location=$work/trust.pem"
-        "ssl.clientAuth=$tls_client_auth"
-    )
 }
 
 # ---------------------------------------------------------------- an ensemble
@@ -230,11 +196,9 @@ start_cluster() {
     remove_cluster
     binary_of "$kind" >"$cluster.binary"
     # One connection of a generator may open hundreds of sessions.
-    local options=(-n "$count" --conf maxClientCnxns=0 --wait 60 "$@")
+    local options=(-n "$count" --conf maxClientCnxns=0 --wait 120 "$@")
     # Nothing but the servers' own work is measured.
-    [[ -n ${needs_relay:-} ]] || options+=(--no-relay)
-    [[ $kind == ours && -n ${needs_admin:-} ]] || options+=(--conf admin.enableServer=false)
-    [[ $kind != shared ]] || options+=(--conf "$shared_setting")
+    options+=(--no-relay --conf admin.enableServer=false)
     [[ $kind != java ]] || options+=(--java all)
     zk_cluster start "${options[@]}" >"$work/start.log" 2>&1 || {
         cat "$work/start.log" >&2
@@ -249,6 +213,10 @@ pid_of() { cut -d ' ' -f1 "$cluster/$1/pid"; }
 
 pids() {
     local id list=()
+    if [[ -e $cluster/children ]]; then
+        paste -sd , "$cluster/children"
+        return
+    fi
     while read -r id _; do
         list+=("$(pid_of "$id")")
     done <"$cluster/nodes.tsv"

@@ -1,4 +1,4 @@
-# The median, the numbers and the tables of all benchmarks.
+# The median, the numbers and the table of the benchmark.
 
 def median: sort | if length == 0 then null
     else (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2 end;
@@ -20,12 +20,14 @@ def figure: split("\t") | {row: .[0], metric: .[1], unit: .[2], better: .[3], ki
 
 # Of the figures of one measure.
 def summary: def of($kind): .[] | select(.kind == $kind);
+    def ratio_to($kind): [of($kind) as $other | of("ours") | select(.pair == $other.pair and $other.value != 0)
+        | .value / $other.value] | median;
     (reduce .[] as $one ({}; .[$one.kind] += [$one.value])) as $samples
     | (.[0] | {row, metric, unit, better, java: null, ours: null, limit: null})
     + ($samples | map_values(median))
     + (if .[0].unit == "count" then {total: ($samples | map_values(add))} else {} end)
-    + {ratio: ([of("java") as $java | of("ours") | select(.pair == $java.pair and $java.value != 0)
-            | .value / $java.value] | median),
+    + (ratio_to("baseline") | if . then {ratio_to_baseline: .} else {} end)
+    + {ratio: ratio_to("java"),
        range: ($samples | map_values([min, max])),
        unsteady: (map(select(.unsteady).kind) | unique), trouble: (map(select(.trouble).kind) | unique)};
 
@@ -44,8 +46,12 @@ def cell($kind; format): if .[$kind] == null then "" else
     (.[$kind] | format)
     + (.range[$kind] | map(format) | if .[0] == .[1] then "" else " (\(join("–")))" end) + marks($kind) end;
 
-def table_of_medians:
-    ([["row", "measure", "Java", "zabkeeper", "zabkeeper / Java", "bare limit"]] + map([
-        .row, ([.metric, .unit] - [""] | join(", ")), cell("java"; number), cell("ours"; number),
-        (if .ratio then "\(.ratio | number) x" else "" end), cell("limit"; number)]) | table(2)),
+def head_line: [.machine, "commit \(.commit)", "build \(.build)", (.baseline | select(. != "") | "baseline \(.)"),
+    (.java | select(. != "")), "median of \(.pairs) pair(s), \(.duration) s a run"] | join("; ");
+
+def table_of_medians: def times: if . then "\(number) x" else "" end;
+    (if any(.baseline) then 8 else 6 end) as $columns
+    | ([["row", "measure", "Java", "zabkeeper", "zabkeeper / Java", "bare limit", "baseline", "zabkeeper / baseline"]]
+        + map([.row, "\(.metric), \(.unit)", cell("java", "ours"; number), (.ratio | times),
+            cell("limit", "baseline"; number), (.ratio_to_baseline | times)]) | map(.[:$columns]) | table(2)),
     (footnotes | "", .);

@@ -1,9 +1,10 @@
-//! Short runs of the scripts that measure. They check that there are figures, never how good these are.
+//! Short runs of the benchmark and the profiler. They check that there are figures, never how good these are.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::Outcome;
@@ -20,16 +21,21 @@ fn run(dir: &TempDir, line: &str) -> String {
     outcome.stdout
 }
 
-fn has_figures(line: &str, row: &str) {
+/// The medians of a short run, which must leave no files.
+fn medians(options: &str) -> Vec<Value> {
     let dir = TempDir::with_prefix("zabkeeper-bench-").unwrap();
-    let report = run(&dir, &format!(r#""$0"/{line}"#));
-    let is_figure = |word: &str| word.replace(',', "").parse::<f64>().is_ok_and(|it| it > 0.0);
-    let mut rows = report.lines().filter_map(|line| Some(line.split_once(row)?.1));
-    assert!(rows.any(|rest| rest.split_whitespace().any(is_figure)), "no {row} in {report}");
+    let line = format!(r#""$0"/bench-vs-java.sh --quick --duration 0.3 --json json {options} >&2"#);
+    let json: Value =
+        serde_json::from_str(&run(&dir, &format!("{line}; cat json; rm json"))).unwrap();
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0, "files are left");
+    json["medians"].as_array().unwrap().clone()
 }
 
-fn report_of(line: &str) -> serde_json::Value {
+fn has_figure(medians: &[Value], row: &str, kind: &str) -> bool {
+    medians.iter().any(|median| median["row"] == row && median[kind].is_number())
+}
+
+fn report_of(line: &str) -> Value {
     serde_json::from_str(&run(&TempDir::new().unwrap(), &format!("{line} --json -"))).unwrap()
 }
 
@@ -56,62 +62,77 @@ fn a_write_in_a_zone_waits_for_the_network_and_the_disk() {
 }
 
 #[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn one_server_is_measured_beside_java() {
-    has_figures("bench-vs-java.sh --quick --duration 1 --rows set8 --markdown -", "set8");
+fn chosen_rows_are_measured_beside_a_baseline_and_the_bare_server() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
+    let options = r#"--only ours,limit --baseline "$ZABKEEPER" --rows singlex3,temporary-server"#;
+    let medians = medians(options);
+    let mut rows = Vec::from_iter(medians.iter().map(|median| median["row"].as_str().unwrap()));
+    rows.dedup();
+    assert_eq!(rows, ["singlex3", "temporary-server"]);
+    for row in rows {
+        let kinds = ["java", "ours", "baseline", "limit"].map(|it| has_figure(&medians, row, it));
+        assert_eq!(kinds, [false, true, true, row != "temporary-server"], "{row}: {medians:?}");
+    }
+}
+
+#[test]
+fn a_list_or_a_mistake_builds_and_measures_nothing() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
+    // It would refuse that binary. A reader of the list may end early.
+    for (options, expected) in [
+        ("--list --rows shared", "shared: Shared threads\n  shared-mixed1x3"),
+        ("--list > >(true)", ""),
+        ("--rows set8,crowd8", "unknown row: crowd8"),
+        ("--publish --rows set8", "renews whole groups"),
+        ("--publish --quick", "needs --out"),
+    ] {
+        let line = format!(r#"ZABKEEPER=/no/such "$0"/bench-vs-java.sh 2>&1 {options} || true"#);
+        let text = run(&TempDir::new().unwrap(), &line);
+        assert!(text.contains(expected) && !text.contains("no such binary"), "{options}: {text}");
+    }
 }
 
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn an_ensemble_is_measured_beside_java() {
-    has_figures("bench-ensemble-vs-java.sh --quick --duration 1 --rows set1 --markdown -", "set1");
+fn each_row_is_measured_beside_java() {
+    let medians = medians("");
+    let table = include_str!("../../scripts/bench/rows.txt").lines();
+    let rows = table.filter(|line| line.starts_with(char::is_alphabetic));
+    let rows = Vec::from_iter(rows.map(|line| Vec::from_iter(line.split('|').map(str::trim))));
+    assert!(rows.len() > 100);
+    for row in rows {
+        let kinds = ["java", "ours"].map(|kind| has_figure(&medians, row[0], kind));
+        assert_eq!(kinds, [!row[2].starts_with("own "), true], "{row:?}");
+    }
 }
 
 #[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn the_published_run_fills_its_page_and_is_resumed() {
-    let line = r#""$0"/bench-publish.sh --quick --collector G1 --out out 2>&1"#;
+fn publishing_a_group_renews_its_table_alone() {
+    if crate::skip::lacks(&["jq"]) {
+        return;
+    }
     let dir = TempDir::with_prefix("zabkeeper-bench-").unwrap();
-    run(&dir, line);
+    let options = "--publish --quick --duration 0.1 --only ours --rows shared --out out";
+    run(&dir, &format!(r#""$0"/bench-vs-java.sh {options}"#));
     let page = fs::read_to_string(dir.path().join("out/reference/benchmarks.md")).unwrap();
-    let tables = |page: &str| page.matches("| measure | Java | zabkeeper |").count();
     let published = include_str!("../../docs/reference/benchmarks.md");
-    assert_eq!(tables(&page), tables(published), "{page}");
-    assert_eq!(page.matches("garbage collections in all; zabkeeper: ").count(), 2, "{page}");
-    assert_eq!(run(&dir, line).matches("is measured already").count(), 5);
-}
-
-#[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn growth_is_measured() {
-    has_figures("bench-growth.sh --quick --duration 1", "sessions");
-}
-
-#[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn pauses_are_measured() {
-    has_figures("bench-pauses.sh --quick --collector Z --svg /dev/null", "three | Java with ZGC");
-}
-
-#[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn recovery_is_measured() {
-    has_figures(
-        "bench-recovery.sh --quick --only ours --rows removed-logs,large-writes",
-        "removed-logs",
-    );
-}
-
-#[test]
-#[ignore = "keeps the machine busy: scripts/test.sh --all"]
-fn the_tools_for_incidents_are_measured() {
-    has_figures("bench-incidents.sh --quick --duration 1 --rows writes,du", "writes");
+    let sections = page.split("\n### ").zip(published.split("\n### ")).skip(1);
+    let changed = Vec::from_iter(sections.filter(|(now, then)| now != then).map(|it| it.0));
+    assert!(changed.len() == 1 && changed[0].starts_with("Shared threads"), "{changed:?}");
+    assert!(changed[0].contains(concat!(env!("CARGO_PKG_VERSION"), ", build ")), "{changed:?}");
 }
 
 #[test]
 #[ignore = "keeps the machine busy: scripts/test.sh --all"]
 fn a_server_is_profiled() {
-    has_figures("bench/profile.sh --duration 1 --rows set8", "SyncThread");
+    let report = run(&TempDir::new().unwrap(), r#""$0"/bench/profile.sh --duration 1 --rows set8"#);
+    let mut lines = report.lines().filter_map(|line| Some(line.split_once("SyncThread")?.1));
+    let is_figure = |word: &str| word.parse::<f64>().is_ok_and(|it| it > 0.0);
+    assert!(lines.any(|rest| rest.split_whitespace().any(is_figure)), "{report}");
 }
 
 /// Two release builds take too long, so scripts stand in for the compiler. The servers and loads are real.
@@ -142,10 +163,11 @@ fn a_figure_of_zero_is_shown_without_a_ratio() {
     if crate::skip::lacks(&["jq"]) {
         return;
     }
-    for kind in ["java", "ours", "shared"] {
+    for kind in ["java", "ours"] {
         let line = format!(
-            r#"jq -r -L "$0"/lib 'include "page"; include "chart";
-                (.sections[].medians[].{kind} | values) = 0 | all_tables, chart
+            r#"jq -r -L "$0"/lib -L "$0"/bench --rawfile rows "$0"/bench/rows.txt 'include "page";
+                include "chart"; ($rows | table_of_rows) as $table
+                | (.[].medians[].{kind} | values) = 0 | block($table; keys[]), chart($table)
             ' "$0"/../docs/reference/benchmarks.json"#
         );
         let text = run(&TempDir::new().unwrap(), &line);
@@ -159,12 +181,10 @@ fn the_page_and_the_chart_show_the_published_run() {
         return;
     }
     let dir = TempDir::new().unwrap();
-    run(&dir, r#""$0"/bench-publish.sh --render --out ."#);
+    run(&dir, r#""$0"/bench-vs-java.sh --render --out ."#);
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     for file in ["reference/benchmarks.md", "images/benchmark.svg"] {
         let read = |folder: &Path| fs::read_to_string(folder.join(file)).unwrap();
-        assert_eq!(read(&docs), read(dir.path()), "{file}: run scripts/bench-publish.sh --render");
+        assert_eq!(read(&docs), read(dir.path()), "{file}: run scripts/bench-vs-java.sh --render");
     }
-    let sections = run(&dir, r#"jq '.sections | length' "$0"/../docs/reference/benchmarks.json"#);
-    assert_eq!(sections, "5\n", "the run is incomplete");
 }
