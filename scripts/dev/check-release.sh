@@ -72,11 +72,12 @@ step_java() {
 
 step_files() { run_ignored compare the_whole_table_has_no_unexplained_case; }
 
-# A second run of the same version meets the seed that has failed.
+# A second run of the same version meets the seed that has failed. For so few seeds, the tests' build is
+# done before an optimised one has compiled.
 step_seeds() {
   local first
   first="$(awk -F '[".]' '/^version = / { printf "%d%02d%02d0000", $2 + 1, $3, $4; exit }' Cargo.toml)"
-  scripts/simulate.sh --seeds 500 --from "$first"
+  scripts/simulate.sh --seeds 500 --from "$first" --debug
 }
 
 # Runs the ignored tests that have one of these texts in their names. Each text must find a test, and
