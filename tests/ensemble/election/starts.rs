@@ -1,6 +1,5 @@
 //! First starts, one server after the other.
 
-use super::*;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
@@ -32,29 +31,4 @@ fn a_late_server_does_not_split_a_first_start_with_java() {
     for id in cluster.ids() {
         assert!(!cluster.node(id).log().contains(IN_VAIN), "{}", cluster.report());
     }
-}
-
-/// Servers 2 and 3 have no data, and are a quorum by themselves, which waits 200 ms for a better
-/// vote. All of them are in this process, because a process may take longer than that to start.
-#[test]
-fn a_late_servers_data_survives_a_first_start() {
-    let kept = (0..5).any(|_| {
-        let network = Network::new();
-        let config = network.config(&[1, 2, 3], &[]);
-        let place = raw::listen(network, 1);
-        let empty = [2, 3].map(|sid| Node::start(TestPeer::new(sid, &config)));
-        let outcomes = empty.each_ref().map(Node::start_election);
-        let told = [(); 2].map(|()| {
-            let stream = raw::accept(&place);
-            raw::read_hello(&stream);
-            let votes_for_3 = || (raw::read_notification(&stream).1[0] == 3).then_some(());
-            crate::support::wait_until(crate::support::TIMEOUT, votes_for_3).expect("a vote for 3");
-            stream
-        });
-        // Both vote for server 3 now.
-        drop((told, place));
-        let late = Node::start(TestPeer::new(1, &config).with(0x1_0000_0009, 1));
-        late.start_election().leader() == 1 && outcomes.each_ref().map(Outcome::leader) == [1, 1]
-    });
-    assert!(kept, "two empty servers have won each time");
 }

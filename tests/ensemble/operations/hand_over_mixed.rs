@@ -121,19 +121,13 @@ fn our_leader_yields_to_release_547e723() {
 
 /// With the highest id ours would win any usual election.
 fn yield_to_others(mut cluster: Administered) {
+    // It yields for two of these intervals, and on a slow machine the others take long to stand.
+    cluster.node_mut(3).add_property("zookeeper.fastleader.minNotificationInterval=10000");
     cluster.start_with_leader(3);
     let mut client = cluster.client(3);
     cluster.try_transfer("--to 2").assert_refused("Server 2 cannot be named");
-    // It yields only for a while, and on a slow machine the others may take longer to stand.
-    let has_yielded = (0..5).any(|_| {
-        let outcome = cluster.try_transfer("");
-        if outcome.code != Some(0) {
-            outcome.assert_refused("The hand-over has failed, and server 3 leads");
-            cluster.await_followers(3);
-        }
-        outcome.code == Some(0)
-    });
-    assert!(has_yielded, "{}", cluster.report());
+    let outcome = cluster.try_transfer("");
+    assert_eq!(outcome.code, Some(0), "{outcome:?}\n{}", cluster.report());
     let leader = cluster.await_leader(&[1, 2]);
     cluster.await_followers(leader);
     // The next leader might not have extended its session.

@@ -195,11 +195,12 @@ fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
         }
     };
     for &id in ids {
-        let has_waited = (0..10).any(|round| {
+        let mut round = 0;
+        cluster.await_that("a write that was waiting when its client came back", || {
+            round += 1;
             reconnect(id, round);
-            cluster.node(id).metric("stale_requests_dropped").unwrap() != "0"
+            (cluster.node(id).metric("stale_requests_dropped").unwrap() != "0").then_some(())
         });
-        assert!(has_waited, "no write was waiting at server {id}");
     }
 }
 
