@@ -30,7 +30,8 @@ replace_servers() {
     for kind in "${kinds[@]}"; do
         [[ $kind != java || $1 != shared ]] || continue
         say "  starting $kind: $1"
-        [[ $kind != java ]] || choose_collector
+        # Where waits are measured, Java keeps G1, whose pauses are shorter.
+        [[ $kind != java || $1 =~ ^(children|pinned|tree)$ ]] || choose_collector
         # shellcheck disable=SC2086 # Several words.
         start_$1
         [[ $kind != java ]] || warm_up
