@@ -108,7 +108,8 @@ rehearsal() { # PERCENT
     local -x JAVA_OPTS=${JAVA_OPTS:--Xmx$(heap 2048)}
     kind=java new_cluster 1
     million=$((million * $1 / 100 + 1)) fill --keep
-    run_command rehearse rehearse "$cluster/1/zoo.cfg" --work-dir "$work"
+    run_command rehearse rehearse "$cluster/1/zoo.cfg" --work-dir "$work" --json
+    record 'memory without its servers' MiB less "$(jq '.own_peak_bytes / 1048576' "$work/out")"
 }
 
 # ---------------------------------------------------------------- for tests of applications
