@@ -63,7 +63,7 @@ struct Task {
 pub(super) fn run(args: &DataDirsArgs) -> anyhow::Result<bool> {
     if args.list {
         for case in CASES {
-            print_line(format_args!("{:18} {}", case.name, case.about));
+            print_line(format_args!("{:18} {}", case.name, case.about))?;
         }
         return Ok(true);
     }

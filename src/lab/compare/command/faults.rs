@@ -91,7 +91,7 @@ pub(super) fn run(args: &FaultsArgs) -> anyhow::Result<bool> {
     let cases =
         args.seed.map_or_else(|| args.case.clone(), |seed| catalog::draw(seed, args.count.into()));
     if args.list {
-        cases.iter().for_each(print_line);
+        cases.iter().try_for_each(print_line)?;
         return Ok(true);
     }
     let runner = runner(args)?;
@@ -123,7 +123,7 @@ pub(super) fn run(args: &FaultsArgs) -> anyhow::Result<bool> {
     };
     let report = report_of(runner.run(&cases, save)?);
     if piped.is_empty() {
-        print(report.text());
+        print(report.text())?;
     }
     write_reports(args, &report, |_| true)?;
     Ok(report.has_passed())

@@ -1,15 +1,16 @@
-//! Prints to standard output. A closed pipe (`| head`) is not an error.
+//! Prints to standard output. A closed pipe (`| head`) is not an error, and a full disk is.
 
 use std::fmt::Display;
-use std::io::Write;
+use std::io;
+
+use crate::common::os::console;
 
 /// Prints `text` unchanged.
-pub(super) fn print(text: impl Display) {
-    // A closed pipe ends the output, not the comparison, which still returns its exit code.
-    let _ = write!(std::io::stdout(), "{text}");
+pub(super) fn print(text: impl Display) -> io::Result<()> {
+    console::print(&text.to_string())
 }
 
 /// Prints `text` and a newline.
-pub(super) fn print_line(text: impl Display) {
-    let _ = writeln!(std::io::stdout(), "{text}");
+pub(super) fn print_line(text: impl Display) -> io::Result<()> {
+    print(format_args!("{text}\n"))
 }

@@ -35,12 +35,12 @@ pub(super) fn run(args: &RecordArgs) -> anyhow::Result<()> {
         "Recording connections to {}, forwarded to {}, into {file}\nEnd with Ctrl-C.",
         proxy.addr(),
         args.to
-    ));
+    ))?;
     let _ = signals.forever().next();
     let recorded = proxy.shutdown().with_context(|| file.clone())?;
     print_line(format_args!(
         "{file}: {} connections, {} frames",
         recorded.connections, recorded.frames
-    ));
+    ))?;
     Ok(())
 }

@@ -71,7 +71,7 @@ pub(super) fn run(args: &ReplayArgs) -> anyhow::Result<bool> {
         eprintln!("{file}: {what}");
     }
     if args.print {
-        print(&replay.script);
+        print(&replay.script)?;
         return Ok(true);
     }
     ensure!(!replay.script.steps.is_empty(), "{file}: nothing was recorded");

@@ -49,7 +49,7 @@ pub(super) fn run(args: &ReportArgs) -> anyhow::Result<bool> {
         write_json(&report, path)?;
     }
     if !args.quiet {
-        print(table(&report));
+        print(table(&report))?;
     }
     Ok(report.is_equal())
 }
@@ -61,7 +61,7 @@ pub(super) fn publish(report: &Report, json: Option<&Path>) -> anyhow::Result<bo
         write_json(report, path)?;
     }
     if json != Some(Path::new("-")) {
-        print(table(report));
+        print(table(report))?;
     }
     Ok(report.is_equal())
 }

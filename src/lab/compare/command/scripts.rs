@@ -86,7 +86,7 @@ pub(super) fn run(args: &RunArgs) -> Result<bool> {
         return Ok(true);
     }
     if args.deliberate {
-        print(deliberate::text());
+        print(deliberate::text())?;
         return Ok(true);
     }
     publish(&compare(args)?, args.json.as_deref())
@@ -164,9 +164,9 @@ fn list() -> Result<()> {
     for scenario in scenarios::all()? {
         if scenario.group != group {
             group = scenario.group;
-            print_line(format_args!("{group}: {}", scenarios::about(group)));
+            print_line(format_args!("{group}: {}", scenarios::about(group)))?;
         }
-        print_line(format_args!("  {}  ({} steps)", scenario.name, scenario.script.steps.len()));
+        print_line(format_args!("  {}  ({} steps)", scenario.name, scenario.script.steps.len()))?;
     }
     Ok(())
 }
@@ -175,9 +175,9 @@ fn list() -> Result<()> {
 fn show(left: &SideSpec, right: &SideSpec, flavor: &'static Flavor, script: &Script) -> Result<()> {
     let mut pair = Pair::start(left, right, flavor)?;
     for (name, transcript) in pair.transcripts(script)? {
-        print_line(format_args!("{name}:"));
+        print_line(format_args!("{name}:"))?;
         for line in transcript.story(script) {
-            print_line(format_args!("  {line}"));
+            print_line(format_args!("  {line}"))?;
         }
     }
     Ok(())

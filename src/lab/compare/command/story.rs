@@ -85,12 +85,12 @@ pub(super) fn run(args: &StoryArgs) -> Result<bool> {
     if args.list {
         let rows =
             Vec::from_iter(SHIPPED.iter().map(|it| [it.name, it.about()].map(str::to_owned)));
-        print_line(aligned(&rows, |_| false).join("\n"));
+        print_line(aligned(&rows, |_| false).join("\n"))?;
         return Ok(true);
     }
     if let Some(name) = &args.print {
         let story = Shipped::named(name).with_context(|| format!("no story {name}: see --list"));
-        print(story.map_err(WrongArguments)?.text);
+        print(story.map_err(WrongArguments)?.text)?;
         return Ok(true);
     }
     let stories = load_all(args).map_err(WrongArguments)?;
@@ -118,7 +118,7 @@ pub(super) fn run(args: &StoryArgs) -> Result<bool> {
         }
         compare(args, &mut playing, [&left, &right], loaded, &mut report)?;
         if has_terminal {
-            print(report.last_story());
+            print(report.last_story())?;
         }
     }
     if args.record { Ok(true) } else { publish(args, report, has_terminal) }
@@ -245,7 +245,7 @@ fn record(playing: &mut Playing<'_>, left: &Implementation, loaded: &Loaded) -> 
         "{}: {} steps and trees",
         loaded.record_path.display(),
         run.outcome.0.len()
-    ));
+    ))?;
     Ok(())
 }
 
@@ -319,7 +319,7 @@ fn publish(args: &StoryArgs, mut report: Report, has_terminal: bool) -> Result<b
     if has_terminal {
         // The later differences of a story mostly follow from its first.
         report.differences.dedup_by(|later, first| later.name == first.name);
-        print(table(&report));
+        print(table(&report))?;
     }
     Ok(report.is_equal())
 }

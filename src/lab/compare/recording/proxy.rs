@@ -226,7 +226,7 @@ fn write_all(
         let mut batch = vec![first];
         batch.extend(records.try_iter().take(RECORDS_MAX));
         if let Err(error) = file.append(&batch) {
-            log::error!("The recording ends here; connections go on: {error}");
+            eprintln!("The recording ends here, and the connections go on: {error}");
             return Err(error);
         }
     }
