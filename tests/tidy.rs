@@ -22,6 +22,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("net/http", ""),
     ("net/client", "tls sasl"),
     ("net/status", "client"),
+    ("net/shell", ""),
     ("store/tree", ""),
     ("store/persistence", "tree"),
     ("store/session", ""),

@@ -10,6 +10,7 @@
 pub mod client;
 pub mod http;
 pub mod sasl;
+pub mod shell;
 pub mod status;
 pub mod tls;
 

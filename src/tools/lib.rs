@@ -14,7 +14,6 @@ mod client_login;
 mod connect_failure;
 mod connection;
 mod data;
-mod default_parser;
 mod error;
 mod first_session;
 mod four_letter_word_main;
@@ -44,6 +43,7 @@ mod txn_text;
 
 use zabkeeper_base::{common, jute, proto};
 use zabkeeper_net::client;
+use zabkeeper_net::shell::{self, default_parser};
 use zabkeeper_store::{persistence, tree};
 
 use std::ffi::OsString;

@@ -11,6 +11,7 @@ use super::subtree::{self, Skipped};
 use super::texts;
 use crate::default_parser::CommandLine;
 use crate::proto::{Acl, ClientInfo, Code};
+use crate::shell::words::permissions;
 
 /// `GetAclCommand`
 pub(super) fn get_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
@@ -20,14 +21,14 @@ pub(super) fn get_acl(line: &CommandLine, context: &mut Context<'_>) -> Result<(
             // As `setAcl` takes it.
             Format::Quiet => {
                 let (scheme, id) = (&*entry.id.scheme, &*entry.id.id);
-                context.report.line(format_args!("{scheme}:{id}:{}", texts::permissions(entry)));
+                context.report.line(format_args!("{scheme}:{id}:{}", permissions(entry)));
             }
             Format::Java | Format::Json => context.report.line(texts::acl_entry(entry)),
         }
     }
     let object = |entry: &Acl| {
         let (scheme, id) = (&*entry.id.scheme, &*entry.id.id);
-        json!({"scheme": scheme, "id": id, "perms": texts::permissions(entry)})
+        json!({"scheme": scheme, "id": id, "perms": permissions(entry)})
     };
     context.report.field("acl", acl.iter().map(object).collect::<Value>());
     if line.has_option("s") {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 
 use super::notices::{Event, Notice, Notices};
-use super::watch_manager::{Change, Registration, WatchManager};
+use crate::shell::watch_manager::{Change, Registration, WatchManager};
 use crate::client::{
     AUTH_XID, ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, SET_WATCHES_XID,
     Security, request_frame, resume_request,
@@ -669,13 +669,7 @@ impl Driver {
     }
 
     fn event(&mut self, event: &WatcherEvent, zxid: Zxid) {
-        let (name, change) = match event.event_type {
-            1 => ("NodeCreated", Change::Data),
-            2 => ("NodeDeleted", Change::Deleted),
-            3 => ("NodeDataChanged", Change::Data),
-            4 => ("NodeChildrenChanged", Change::Children),
-            _ => return,
-        };
+        let Some((name, change)) = Change::of(event.event_type) else { return };
         if self.watches.materialize(change, &event.path) {
             self.tell("SyncConnected", name, Some(self.client_path(&event.path)), zxid);
         }

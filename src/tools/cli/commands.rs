@@ -7,7 +7,7 @@ use super::command_line::MyCommandOptions;
 use super::context::Context;
 use super::failure::Failure;
 use super::{acls, ensemble, nodes, quota_commands, watches};
-use crate::default_parser::{self, CliOption, CommandLine};
+use crate::default_parser::{self, CliOption, CommandLine, flag, value};
 
 /// A command that needs a session.
 pub(super) struct Command {
@@ -26,14 +26,6 @@ pub(super) struct Command {
 }
 
 const ANY: usize = usize::MAX;
-
-const fn flag(short: &'static str) -> CliOption {
-    CliOption { short, long: "", has_arg: false, is_required: false }
-}
-
-const fn value(short: &'static str) -> CliOption {
-    CliOption { short, long: "", has_arg: true, is_required: false }
-}
 
 const fn command(
     name: &'static str,

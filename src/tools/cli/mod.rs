@@ -29,7 +29,6 @@ mod shell;
 mod subtree;
 mod terminal;
 mod texts;
-mod watch_manager;
 mod watches;
 mod zoo_keeper;
 

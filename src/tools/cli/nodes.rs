@@ -8,10 +8,11 @@ use super::failure::{CallError, Failure, KeeperException};
 use super::report::{Encoding, Format};
 use super::zoo_keeper::ZooKeeper;
 use super::{new_acl, subtree, texts};
-use crate::common::text::java_number::{parse_int, parse_long};
+use crate::common::text::java_number::parse_int;
 use crate::default_parser::CommandLine;
 use crate::proto::multi::{MultiResponse, MultiResult};
-use crate::proto::{Acl, Code, CreateMode, EphemeralType};
+use crate::proto::{Acl, Code, CreateMode};
+use crate::shell::words::{create_mode, parse_acl};
 
 /// The second token; the table of the commands promises it to most.
 pub(super) fn path(line: &CommandLine) -> &str {
@@ -27,7 +28,7 @@ pub(super) fn version(line: &CommandLine) -> Result<i32, Failure> {
 /// Reads an ACL. Java goes on without the parts that it cannot read.
 pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Failure> {
     let mut mistakes = Vec::new();
-    let acl = texts::parse_acl(text, |line| mistakes.push(line));
+    let acl = parse_acl(text, |line| mistakes.push(line));
     for line in &mistakes {
         if context.report.is_strict {
             return Err(Failure::new(line));
@@ -44,7 +45,7 @@ pub(super) fn acl(text: &str, context: &mut Context<'_>) -> Result<Vec<Acl>, Fai
 
 /// `CreateCommand`. Java has no `-p`.
 pub(super) fn create(line: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {
-    let (mode, ttl_ms) = create_mode(line)?;
+    let (mode, ttl_ms) = create_mode(line).map_err(Failure::new)?;
     let (zk, path, makes_parents) = (context.zk, path(line), line.has_option("p"));
     let data = line.args.get(2).map(String::as_bytes);
     let named = line.args.get(3).map(|text| acl(text, context)).transpose()?;
@@ -101,41 +102,6 @@ fn create_parents(zk: &ZooKeeper, path: &str, named: Option<&[Acl]>) -> Result<(
         }
     }
     Ok(())
-}
-
-/// The kind of node that the options ask for, and its time to live.
-fn create_mode(line: &CommandLine) -> Result<(CreateMode, i64), Failure> {
-    let [is_ephemeral, is_sequential, is_container, has_ttl] =
-        ["e", "s", "c", "t"].map(|option| line.has_option(option));
-    let refused = |why: &str| Err(Failure::new(why));
-    if is_container && (is_ephemeral || is_sequential) {
-        return refused(
-            "-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.",
-        );
-    }
-    let Some(ttl_ms) = line.value("t").map_or(Some(0), parse_long) else {
-        return refused("-t argument must be a long value");
-    };
-    if has_ttl && is_ephemeral {
-        return refused("TTLs cannot be used with Ephemeral znodes");
-    }
-    if has_ttl && is_container {
-        return refused("TTLs cannot be used with Container znodes");
-    }
-    if has_ttl && EphemeralType::ttl_owner(ttl_ms).is_none() {
-        let max = EphemeralType::TTL_MAX;
-        return Err(Failure::new(format!("ttl must be positive and cannot be larger than: {max}")));
-    }
-    let mode = match (is_ephemeral, is_sequential, has_ttl) {
-        _ if is_container => CreateMode::Container,
-        (true, true, _) => CreateMode::EphemeralSequential,
-        (true, false, _) => CreateMode::Ephemeral,
-        (false, true, true) => CreateMode::PersistentSequentialWithTtl,
-        (false, true, false) => CreateMode::PersistentSequential,
-        (false, false, true) => CreateMode::PersistentWithTtl,
-        (false, false, false) => CreateMode::Persistent,
-    };
-    Ok((mode, ttl_ms))
 }
 
 /// `GetCommand`

@@ -1,4 +1,4 @@
-//! Prints the results of the commands (`StatPrinter`, `OutputFormatter`, `AclParser`).
+//! Prints the results of the commands (`StatPrinter`, `OutputFormatter`).
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,8 @@ use base64::{DecodeError, alphabet};
 use super::failure::Failure;
 use crate::common::millis::WallMs;
 use crate::common::time;
-use crate::proto::{Acl, Stat, perms};
+use crate::proto::{Acl, Stat};
+use crate::shell::words::permissions;
 use crate::txn_text::put_id;
 
 /// The eleven lines of a stat (`StatPrinter`), with a newline after each.
@@ -80,19 +81,6 @@ pub(super) fn list(names: &[String]) -> String {
     format!("[{}]", names.join(", "))
 }
 
-/// The letters of the permissions in an entry of an ACL.
-pub(super) fn permissions(acl: &Acl) -> String {
-    let letters = [
-        ('c', perms::CREATE),
-        ('d', perms::DELETE),
-        ('r', perms::READ),
-        ('w', perms::WRITE),
-        ('a', perms::ADMIN),
-    ];
-    let granted = letters.iter().filter(|(_, perm)| acl.perms & perm != 0);
-    granted.map(|(letter, _)| letter).collect()
-}
-
 /// An entry of an ACL over two lines, because Java ends the text of an id with a newline.
 pub(super) fn acl_entry(acl: &Acl) -> String {
     let mut text = String::new();
@@ -100,42 +88,11 @@ pub(super) fn acl_entry(acl: &Acl) -> String {
     text + "\n: " + &permissions(acl)
 }
 
-/// Reads `scheme:id:perms,...`. Leaves out entries that it cannot read, and passes them to
-/// `complain`.
-pub(super) fn parse_acl(text: &str, mut complain: impl FnMut(String)) -> Vec<Acl> {
-    let mut acl = Vec::new();
-    // Java drops empty entries at the end.
-    for entry in text.trim_end_matches(',').split(',') {
-        let parts = entry.split_once(':').and_then(|(scheme, rest)| {
-            let (id, letters) = rest.rsplit_once(':')?;
-            Some((scheme, id, letters))
-        });
-        let Some((scheme, id, letters)) = parts else {
-            complain(format!("{entry} does not have the form scheme:id:perm"));
-            continue;
-        };
-        let mut perms = 0;
-        for letter in letters.chars() {
-            perms |= match letter {
-                'r' => perms::READ,
-                'w' => perms::WRITE,
-                'c' => perms::CREATE,
-                'd' => perms::DELETE,
-                'a' => perms::ADMIN,
-                _ => {
-                    complain(format!("Unknown perm type: {letter}"));
-                    0
-                }
-            };
-        }
-        acl.push(Acl::new(perms, scheme, id));
-    }
-    acl
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::proto::perms;
+    use crate::shell::words::parse_acl;
 
     #[test]
     fn acls_are_read_as_far_as_they_can_be() {

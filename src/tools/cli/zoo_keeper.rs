@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::client_cnxn::{ClientCnxn, Effect, Pending, State, Target};
 use super::failure::{CallError, KeeperException};
 use super::notices::Notices;
-use super::watch_manager::{Registration, WatchKind};
+use crate::shell::watch_manager::{Registration, WatchKind};
 use crate::client::operation::{self, Operation};
 use crate::client::{ClientError, Reply};
 use crate::common::path_utils::validate_path;

@@ -6,7 +6,7 @@ use crate::common::text::java_number;
 
 /// An option of a tool.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct CliOption {
+pub struct CliOption {
     /// The letter after one dash, also used in messages.
     pub short: &'static str,
     /// The long name. Empty if it has none.
@@ -17,9 +17,19 @@ pub(super) struct CliOption {
     pub is_required: bool,
 }
 
+/// An option without a value or a long name.
+pub const fn flag(short: &'static str) -> CliOption {
+    CliOption { short, long: "", has_arg: false, is_required: false }
+}
+
+/// An option with a value, and without a long name.
+pub const fn value(short: &'static str) -> CliOption {
+    CliOption { short, long: "", has_arg: true, is_required: false }
+}
+
 /// A parsed command line.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct CommandLine {
+pub struct CommandLine {
     options: Vec<(&'static str, Option<String>)>,
     /// Tokens that are not options.
     pub args: Vec<String>,
@@ -27,39 +37,39 @@ pub(super) struct CommandLine {
 
 impl CommandLine {
     /// A line without options.
-    pub(super) fn from_tokens(tokens: &[String]) -> CommandLine {
+    pub fn from_tokens(tokens: &[String]) -> CommandLine {
         CommandLine { options: Vec::new(), args: tokens.to_vec() }
     }
 
     /// Adds an option with its value, as if it stood at the end.
-    pub(super) fn add_option(&mut self, short: &'static str, value: String) {
+    pub fn add_option(&mut self, short: &'static str, value: String) {
         self.options.push((short, Some(value)));
     }
 
     /// Whether the option with this short name was given.
-    pub(super) fn has_option(&self, short: &str) -> bool {
+    pub fn has_option(&self, short: &str) -> bool {
         self.options.iter().any(|(name, _)| *name == short)
     }
 
     /// The short names of the given options, in order.
-    pub(super) fn option_names(&self) -> impl Iterator<Item = &'static str> {
+    pub fn option_names(&self) -> impl Iterator<Item = &'static str> {
         self.options.iter().map(|(name, _)| *name)
     }
 
     /// The token at `index` of those that are no options. The caller has checked their number.
     #[expect(clippy::indexing_slicing, reason = "the caller has checked their number")]
-    pub(super) fn arg(&self, index: usize) -> &str {
+    pub fn arg(&self, index: usize) -> &str {
         &self.args[index]
     }
 
     /// The first value of an option that is required, or known to be there.
     #[expect(clippy::expect_used, reason = "the parser refuses an option without its value")]
-    pub(super) fn required(&self, short: &str) -> &str {
+    pub fn required(&self, short: &str) -> &str {
         self.value(short).expect("the option was given")
     }
 
     /// A repeated option with another value than its first, which alone counts.
-    pub(super) fn unused_option(&self) -> Option<String> {
+    pub fn unused_option(&self) -> Option<String> {
         self.options.iter().find_map(|(name, value)| {
             let value = value.as_deref()?;
             (self.value(name) != Some(value)).then(|| format!("-{name} {value}"))
@@ -67,13 +77,13 @@ impl CommandLine {
     }
 
     /// The first value given for an option.
-    pub(super) fn value(&self, short: &str) -> Option<&str> {
+    pub fn value(&self, short: &str) -> Option<&str> {
         self.options.iter().find(|(name, _)| *name == short)?.1.as_deref()
     }
 }
 
 /// Parses the tokens of a command line. The error is Java's message.
-pub(super) fn parse(options: &[CliOption], tokens: &[String]) -> Result<CommandLine, String> {
+pub fn parse(options: &[CliOption], tokens: &[String]) -> Result<CommandLine, String> {
     let mut parser = DefaultParser { options, line: CommandLine::default(), is_waiting: false };
     let mut tokens = tokens.iter();
     for token in tokens.by_ref() {

@@ -1,6 +1,6 @@
-//! The watches of the shell's session (`ZKWatchManager`). The server forgets them with the
+//! The watches of a client's session (`ZKWatchManager`). The server forgets them with the
 //! connection, so they are kept here and set again after a reconnect. All of them have the same
-//! watcher, which prints the events.
+//! watcher.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::proto::{Code, WatcherType, Zxid};
 
 /// A kind of watch, and how the server keeps it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WatchKind {
+pub enum WatchKind {
     /// Of `getData`, and of `exists` if there is a node.
     Data,
     /// Of `exists` if there is no node.
@@ -24,7 +24,7 @@ pub(super) enum WatchKind {
 
 /// A watch to keep if the request that sets it succeeds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Registration {
+pub struct Registration {
     /// The kind of the request.
     pub kind: WatchKind,
     /// The path as the server knows it.
@@ -45,7 +45,7 @@ impl Registration {
 
 /// An event, named and located as Java prints it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Change {
+pub enum Change {
     /// `NodeCreated` or `NodeDataChanged`.
     Data,
     /// `NodeDeleted`.
@@ -54,9 +54,22 @@ pub(super) enum Change {
     Children,
 }
 
+impl Change {
+    /// Java's name of a type of event, and its change. `None` for an unknown type.
+    pub fn of(event_type: i32) -> Option<(&'static str, Change)> {
+        Some(match event_type {
+            1 => ("NodeCreated", Change::Data),
+            2 => ("NodeDeleted", Change::Deleted),
+            3 => ("NodeDataChanged", Change::Data),
+            4 => ("NodeChildrenChanged", Change::Children),
+            _ => return None,
+        })
+    }
+}
+
 /// The paths that are watched.
 #[derive(Debug, Default)]
-pub(super) struct WatchManager {
+pub struct WatchManager {
     data: BTreeSet<String>,
     exist: BTreeSet<String>,
     child: BTreeSet<String>,
@@ -66,7 +79,7 @@ pub(super) struct WatchManager {
 
 impl WatchManager {
     /// Keeps the watch of a request that was answered with `code`.
-    pub(super) fn register(&mut self, registration: Registration, code: Option<Code>) {
+    pub fn register(&mut self, registration: Registration, code: Option<Code>) {
         let paths = match registration.kind_after(code) {
             None => return,
             Some(WatchKind::Data) => &mut self.data,
@@ -79,7 +92,7 @@ impl WatchManager {
     }
 
     /// Removes the watches that an event uses up. Returns whether any watch is for the event.
-    pub(super) fn materialize(&mut self, change: Change, path: &str) -> bool {
+    pub fn materialize(&mut self, change: Change, path: &str) -> bool {
         let mut is_watched = self.persistent.contains(path);
         if change != Change::Children {
             is_watched |= self.data.remove(path);
@@ -95,7 +108,7 @@ impl WatchManager {
 
     /// Removes watches. Returns Java's names of the events that report it, none if there was no
     /// such watch.
-    pub(super) fn remove(&mut self, path: &str, kind: WatcherType) -> Vec<&'static str> {
+    pub fn remove(&mut self, path: &str, kind: WatcherType) -> Vec<&'static str> {
         let is_any = kind == WatcherType::Any;
         let mut events = Vec::new();
         if (is_any || kind == WatcherType::Children) && self.child.remove(path) {
@@ -118,8 +131,8 @@ impl WatchManager {
     }
 
     /// The requests that set all watches again on a new connection. Each has at most
-    /// [`SET_WATCHES_BYTES`] of paths, because servers refuse long packets.
-    pub(super) fn set_again(&self, relative_zxid: Zxid) -> Vec<SetWatches2> {
+    /// `SET_WATCHES_BYTES` of paths, because servers refuse long packets.
+    pub fn set_again(&self, relative_zxid: Zxid) -> Vec<SetWatches2> {
         let empty = || SetWatches2 {
             relative_zxid,
             data_watches: Vec::new(),
