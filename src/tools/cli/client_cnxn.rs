@@ -15,7 +15,6 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 
 use super::notices::{Event, Notice, Notices};
-use crate::shell::watch_manager::{Change, Registration, WatchManager};
 use crate::client::{
     AUTH_XID, ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, SET_WATCHES_XID,
     Security, request_frame, resume_request,
@@ -27,6 +26,7 @@ use crate::connect_failure::{self, explained};
 use crate::jute::Jute;
 use crate::proto::messages::{AuthPacket, ConnectRequest, ConnectResponse, WatcherEvent};
 use crate::proto::{Code, OpCode, SessionId, WatcherType, Zxid};
+use crate::shell::watch_manager::{Change, Registration, WatchManager};
 
 /// `ZooKeeper.States`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,7 +8,6 @@ use std::time::Duration;
 use super::client_cnxn::{ClientCnxn, Effect, Pending, State, Target};
 use super::failure::{CallError, KeeperException};
 use super::notices::Notices;
-use crate::shell::watch_manager::{Registration, WatchKind};
 use crate::client::operation::{self, Operation};
 use crate::client::{ClientError, Reply};
 use crate::common::path_utils::validate_path;
@@ -21,6 +20,7 @@ use crate::proto::messages::{
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Acl, AddWatchMode, ClientInfo, Code, CreateMode, Stat, WatcherType};
+use crate::shell::watch_manager::{Registration, WatchKind};
 use crate::tree::quotas::CONFIG_NODE;
 
 /// A session.

@@ -5,11 +5,13 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::transcript::{Entry, Seen, Transcript};
 use super::wire::{Received, ScriptedClient, old_session};
-use crate::client::{Endpoint, Reply, four_letter_word, frame, new_session_request, request_frame};
+use crate::client::{
+    Endpoint, Reply, ZooKeeper, four_letter_word, frame, new_session_request, request_frame,
+};
 use crate::compare::script::{Action, Call, Hello, Passwd, Request, Script, Step};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::{ConnectRequest, ConnectResponse, ReplyHeader};
@@ -17,6 +19,8 @@ use crate::proto::{OpCode, SessionId, Zxid};
 
 /// How long to wait for anything that a healthy server does at once.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
+/// A long wait for an event lets the other sessions be renewed this often.
+const WAIT_SLICE: Duration = Duration::from_millis(100);
 
 /// Runs a script on one server.
 pub struct Driver {
@@ -24,6 +28,8 @@ pub struct Driver {
     peers: HashMap<Arc<str>, Peer>,
     /// Sessions to close at the end.
     opened: Vec<(i64, [u8; 16])>,
+    /// By the ids of the sessions. `None` if sessions may expire.
+    renewals: Option<HashMap<i64, Renewal>>,
     joined: Joined,
     step: usize,
     transcript: Transcript,
@@ -34,6 +40,14 @@ struct Peer {
     wire: Option<ScriptedClient>,
     session: Option<(i64, [u8; 16])>,
     next_xid: i32,
+}
+
+/// What keeps a session from expiring.
+struct Renewal {
+    /// Its latest connection.
+    who: Arc<str>,
+    timeout_ms: i32,
+    last: Instant,
 }
 
 /// Requests to send together.
@@ -59,6 +73,7 @@ impl Driver {
             server: server.into(),
             peers: HashMap::new(),
             opened: Vec::new(),
+            renewals: None,
             joined: Joined::default(),
             step: 0,
             transcript: Transcript::default(),
@@ -70,6 +85,11 @@ impl Driver {
     #[cfg(any(test, feature = "testing"))]
     pub fn hide_zxids(&mut self) {
         self.transcript.names.hides_zxids = true;
+    }
+
+    /// Lets no later session expire, however long the script takes. The transcript does not show how.
+    pub fn keep_sessions_alive(&mut self) {
+        self.renewals = Some(HashMap::new());
     }
 
     /// Opens later connections to this server. Those that are open stay.
@@ -87,6 +107,11 @@ impl Driver {
         self.peers.get(who).and_then(|peer| peer.session)
     }
 
+    /// Whether the script has a connection of this name, and has not seen its end.
+    pub fn is_connected(&self, who: &str) -> bool {
+        self.peers.get(who).is_some_and(|peer| peer.wire.is_some())
+    }
+
     /// Runs all steps of a script.
     pub fn play(&mut self, script: &Script) {
         for step in &script.steps {
@@ -100,6 +125,7 @@ impl Driver {
             matches!(step.action, Action::Send(_)) && self.joined.who.as_ref() == Some(&who);
         if !goes_on {
             self.flush();
+            self.renew_sessions();
         }
         match &step.action {
             Action::Open(hello) => self.open(&who, hello, None),
@@ -143,6 +169,25 @@ impl Driver {
             Action::Wait(time) => std::thread::sleep(*time),
         }
         self.step += 1;
+    }
+
+    /// Pings each session that is due. One without a connection is resumed for a moment.
+    fn renew_sessions(&mut self) {
+        let Some(renewals) = &mut self.renewals else { return };
+        for (id, passwd) in &self.opened {
+            let is_due =
+                |it: &&mut Renewal| it.last.elapsed().as_millis() * 4 >= it.timeout_ms as u128;
+            let Some(renewal) = renewals.get_mut(id).filter(is_due) else { continue };
+            renewal.last = Instant::now();
+            match self.peers.get_mut(&renewal.who).and_then(|peer| peer.wire.as_mut()) {
+                Some(wire) => wire.send_hidden_ping(),
+                None => {
+                    let hello = old_session(*id, passwd, renewal.timeout_ms);
+                    // A later step shows it if the session is gone.
+                    let _ = ZooKeeper::connect_with(&self.server, &hello, TIMEOUT);
+                }
+            }
+        }
     }
 
     /// Reads the rest of the packets to each session.
@@ -247,6 +292,7 @@ impl Driver {
             other => return self.note(who, unframed(other)),
         };
         let response = ConnectResponse::decode(&mut Input::unbounded(&answer)).ok();
+        let timeout_ms = response.as_ref().map_or(0, |response| response.timeout_ms);
         let session = response
             .filter(|response| response.session_id != SessionId(0))
             .map(|response| (response.session_id.0, response.passwd));
@@ -264,6 +310,10 @@ impl Driver {
         };
         self.opened.retain(|(id, _)| *id != session.0);
         self.opened.push(session);
+        if let Some(renewals) = &mut self.renewals {
+            let renewal = Renewal { who: Arc::clone(who), timeout_ms, last: Instant::now() };
+            renewals.insert(session.0, renewal);
+        }
         if let Err(error) = wire.authenticate() {
             return self.note(who, Seen::Broken(error.to_string()));
         }
@@ -388,6 +438,8 @@ impl Driver {
 
     fn raw(&mut self, who: &Arc<str>, bytes: &[u8]) {
         self.transcript.operations += 1;
+        // A ping could end up in the middle of a frame.
+        self.renewals.iter_mut().for_each(|all| all.retain(|_, renewal| renewal.who != *who));
         if !self.peers.contains_key(who) {
             match ScriptedClient::open(&self.server, TIMEOUT) {
                 Ok(wire) => {
@@ -409,8 +461,10 @@ impl Driver {
 
     fn receive(&mut self, who: &Arc<str>, limit: Duration) {
         let has_session = self.session(who).is_some();
-        let Some(wire) = self.wire(who) else { return self.note(who, Seen::Gone) };
-        let seen = match wire.receive(limit) {
+        let Some(received) = self.await_frame(who, limit) else {
+            return self.note(who, Seen::Gone);
+        };
+        let seen = match received {
             Received::Frame(frame) if has_session => {
                 parse(frame).map_or_else(Seen::Frame, Seen::Packet)
             }
@@ -430,6 +484,18 @@ impl Driver {
             self.take_wire(who);
         }
         self.note(who, seen);
+    }
+
+    /// `None` without a connection.
+    fn await_frame(&mut self, who: &str, limit: Duration) -> Option<Received> {
+        let begun = Instant::now();
+        loop {
+            let received = self.wire(who)?.receive(limit.min(WAIT_SLICE));
+            if received != Received::Nothing || begun.elapsed() >= limit {
+                return Some(received);
+            }
+            self.renew_sessions();
+        }
     }
 
     fn adopt(&mut self, who: &Arc<str>, response: &ConnectResponse) {

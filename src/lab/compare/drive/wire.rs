@@ -5,7 +5,7 @@
 use std::net::Shutdown;
 use std::time::Duration;
 
-use crate::client::{ClientError, RawConnection, ToEndpoint, resume_request};
+use crate::client::{ClientError, PING_XID, RawConnection, ToEndpoint, resume_request};
 use crate::common;
 use crate::proto::SessionId;
 use crate::proto::messages::ConnectRequest;
@@ -26,12 +26,14 @@ pub enum Received {
 /// A connection.
 pub struct ScriptedClient {
     raw: RawConnection,
+    /// The replies to so many pings are still to be skipped.
+    hidden_pings: usize,
 }
 
 impl ScriptedClient {
     /// Connects, and sends nothing.
     pub fn open(server: impl ToEndpoint, timeout: Duration) -> Result<ScriptedClient, ClientError> {
-        Ok(ScriptedClient { raw: RawConnection::connect(server, timeout)? })
+        Ok(ScriptedClient { raw: RawConnection::connect(server, timeout)?, hidden_pings: 0 })
     }
 
     /// Authenticates the session by SASL, if the server was given with credentials.
@@ -53,12 +55,21 @@ impl ScriptedClient {
         }
     }
 
+    /// Sends a ping whose reply `receive` skips.
+    pub fn send_hidden_ping(&mut self) {
+        self.hidden_pings += usize::from(self.raw.send_ping().is_ok());
+    }
+
     /// Waits up to `limit` for the next frame.
     pub fn receive(&mut self, limit: Duration) -> Received {
         if let Err(error) = self.raw.set_timeout(limit.max(Duration::from_millis(1))) {
             return Received::Broken(error.to_string());
         }
         match self.raw.read_frame() {
+            Ok(frame) if self.hidden_pings > 0 && frame.starts_with(&PING_XID.to_be_bytes()) => {
+                self.hidden_pings -= 1;
+                self.receive(limit)
+            }
             Ok(frame) => Received::Frame(frame),
             Err(ClientError::Closed) => Received::Closed,
             Err(ClientError::Timeout) => Received::Nothing,

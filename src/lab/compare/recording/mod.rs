@@ -18,6 +18,7 @@
 //! Reading stops at the first record that is incomplete or has a wrong checksum, and reports its
 //! place.
 
+mod expiries;
 pub mod frame_splitter;
 pub mod proxy;
 pub mod replay;

@@ -46,6 +46,7 @@ pub fn replay_on_both(replay: &Replay, left: &Side, right: &Side) -> anyhow::Res
     let (left, right) = (left.endpoint(), right.endpoint());
     let tell = |server: Endpoint| {
         let mut driver = Driver::new(server);
+        driver.keep_sessions_alive();
         driver.play(script);
         driver.finish()
     };

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
+use super::expiries::{OpenSession, with_expiries};
 use super::{Kind, Record};
 use crate::client::{EVENT_XID, NO_SESSION};
 use crate::compare::drive::transcript::{Seen, Transcript};
@@ -84,6 +85,8 @@ struct Connection {
     /// Requests to send together, which are not in the script yet.
     window: Vec<Call>,
     window_bytes: usize,
+    /// When the last of them was sent.
+    window_us: u64,
     /// One of them was answered, so the next request starts a new group.
     is_answered: bool,
     /// The unanswered requests: xid and operation, in order.
@@ -92,6 +95,7 @@ struct Connection {
     unread: usize,
     /// Whether the connect request was for an existing session.
     is_old: bool,
+    session: Option<i64>,
 }
 
 #[derive(Default, PartialEq)]
@@ -113,7 +117,11 @@ enum ConnectionPhase {
 
 #[derive(Default)]
 struct ReplayConverter {
-    steps: Vec<Step>,
+    /// Each with its time in microseconds.
+    steps: Vec<(u64, Step)>,
+    /// The time of the last record.
+    now_us: u64,
+    open: BTreeMap<i64, OpenSession>,
     connections: BTreeMap<u64, Connection>,
     /// The connection whose requests are not in the script yet.
     writing: Option<u64>,
@@ -176,6 +184,7 @@ impl Zxids {
 impl ReplayConverter {
     fn take(&mut self, record: Record) {
         let id = record.connection;
+        self.now_us = self.now_us.max(record.at_us);
         let phase = &self.connections.entry(id).or_default().phase;
         match (record.kind, phase) {
             (Kind::Opened | Kind::ServerBytes, _)
@@ -206,7 +215,7 @@ impl ReplayConverter {
     /// Adds a step after the waiting requests.
     fn step(&mut self, id: u64, action: Action) {
         self.flush();
-        self.steps.push(Step::new(&name(id), action));
+        self.steps.push((self.now_us, Step::new(&name(id), action)));
     }
 
     /// Moves the waiting requests into the script.
@@ -214,13 +223,15 @@ impl ReplayConverter {
         let Some(id) = self.writing.take() else { return };
         let connection = self.connection(id);
         let mut calls = std::mem::take(&mut connection.window);
+        let sent_us = connection.window_us;
         connection.window_bytes = 0;
         connection.is_answered = false;
         if let Some((_, before)) = calls.split_last_mut() {
             before.iter_mut().for_each(|call| call.is_joined = true);
         }
         let who = name(id);
-        self.steps.extend(calls.into_iter().map(|call| Step::new(&who, Action::Send(call))));
+        let steps = calls.into_iter().map(|call| Step::new(&who, Action::Send(call)));
+        self.steps.extend(steps.map(|step| (sent_us, step)));
     }
 
     fn greet(&mut self, id: u64, record: &Record) {
@@ -254,6 +265,7 @@ impl ReplayConverter {
 
     fn connected(&mut self, id: u64, payload: &[u8]) {
         let response = ConnectResponse::decode(&mut Input::unbounded(payload)).ok();
+        let timeout_ms = response.as_ref().map_or(0, |response| response.timeout_ms);
         let session = response
             .filter(|response| response.session_id != NO_SESSION)
             .map(|response| (response.session_id.0, response.passwd));
@@ -262,6 +274,8 @@ impl ReplayConverter {
             if session.is_some() { ConnectionPhase::Open } else { ConnectionPhase::Ended };
         let Some((session, passwd)) = session else { return };
         self.sessions.insert(session, id);
+        self.connection(id).session = Some(session);
+        self.open.insert(session, OpenSession { who: name(id), heard_us: self.now_us, timeout_ms });
         if !self.connection(id).is_old {
             self.zxids.session_was_made();
         }
@@ -288,7 +302,9 @@ impl ReplayConverter {
             self.flush();
         }
         let call = Call { xid: Some(header.xid), ..Call::new(request) };
+        let now_us = self.now_us;
         let connection = self.connection(id);
+        connection.window_us = now_us;
         connection.waiting.push((header.xid, header.op));
         connection.window.push(call);
         connection.window_bytes = connection.window_bytes.saturating_add(record.payload.len());
@@ -314,6 +330,12 @@ impl ReplayConverter {
         connection.unread = 0;
         let at = connection.waiting.iter().position(|(xid, _)| *xid == header.xid);
         let op = at.map(|at| connection.waiting.remove(at).1).unwrap_or_default();
+        if let Some(session) = connection.session {
+            self.open.entry(session).and_modify(|open| open.heard_us = self.now_us);
+            if op == OpCode::CloseSession.as_i32() {
+                self.open.remove(&session);
+            }
+        }
         // The others succeed on any data, so they would hide a replay on the wrong ones.
         if header.xid >= 0 && op != OpCode::CloseSession.as_i32() {
             self.answers.entry((name(id), header.xid)).or_default().push(header.err);
@@ -386,7 +408,7 @@ impl ReplayConverter {
     fn finish(mut self) -> Replay {
         self.flush();
         Replay {
-            script: Script { steps: self.steps },
+            script: Script { steps: with_expiries(self.steps, self.open.values()) },
             connections: self.connections.len(),
             left_out: self.left_out,
             sessions: self.sessions.into_keys().collect(),
@@ -606,6 +628,26 @@ mod tests {
                 c1 event 20004
                 c1 event 20004
                 c1 event 20004",
+            );
+    }
+
+    #[test]
+    fn a_session_that_has_expired_is_closed_before_its_event() {
+        RecordingBuilder::default()
+            .connect(1, 0, 0, 7)
+            .later(15_000)
+            .connect(2, 0, 0, 8)
+            .exists(2, 1)
+            .reply(2, 1, 2)
+            .later(6000)
+            .event(2, 3)
+            .check(
+                "c1 open 20000
+                c2 open 20000
+                c2 xid=1 exists \"/t\" watch
+                c1-expires take c1
+                c1-expires closeSession
+                c2 event 21001",
             );
     }
 
