@@ -14,7 +14,6 @@ use tempfile::TempDir;
 use zabkeeper::compare::protocol::deliberate::RULES;
 use zabkeeper::compare::story::{SHIPPED, parse};
 
-use crate::executable::write_script;
 use crate::servers::{java_of_the_port, last_release};
 
 /// Beside the tables of files, a JVM can take over a minute to start and to join.
@@ -213,17 +212,13 @@ fn sides_that_fail_alike_do_not_pass_and_a_refused_start_is_reported() {
 }
 
 #[test]
-fn a_release_without_a_hosts_file_plays_without_the_relay() {
-    let folder = Folder::with("");
-    let script = "#!/bin/sh\n[ $1 = version ] || exec \"${0%/*}/binary\" \"$@\"\n\
-                  echo version 3.9.4-zabkeeper-0.1.0, built\n";
-    write_script(&folder.0.path().join("old"), script);
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_zabkeeper"), folder.0.path().join("binary"))
-        .unwrap();
-    let text = folder.run("zxid-decides --recorded --right zabkeeper:./old", 0);
+fn a_setting_that_hides_the_messages_leaves_out_the_relay() {
+    let folder = Folder::with("conf sslQuorum=true\nconf sslQuorum=false\nstart 1,2\n");
+    let text = folder.run("my.story --left zabkeeper --allow-shell", 0);
     assert!(text.contains("the messages are not recorded"), "{text}");
-    let text = folder.run("minority --recorded --right zabkeeper:./old", 2);
-    assert!(text.contains("line 4: this step needs the relay"), "{text}");
+    folder.write("my.story", "conf quorumListenOnAllIPs=true\nstart\npartition 1\n");
+    let text = folder.run("my.story --left zabkeeper --allow-shell", 2);
+    assert!(text.contains("line 3: this step needs the relay"), "{text}");
 }
 
 #[test]

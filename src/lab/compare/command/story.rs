@@ -124,7 +124,7 @@ pub(super) fn run(args: &StoryArgs) -> Result<bool> {
     if args.record { Ok(true) } else { publish(args, report, has_terminal) }
 }
 
-const NO_RELAY: &str = "the relay needs ZooKeeper 3.8.2, Java 9 and zabkeeper 0.2.0 or later, and \
+const NO_RELAY: &str = "the relay needs ZooKeeper 3.8.2 and Java 9 or later, and \
                         no sslQuorum, quorumListenOnAllIPs or observerMasterPort";
 
 fn load_all(args: &StoryArgs) -> Result<Vec<Loaded>> {

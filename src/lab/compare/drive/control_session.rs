@@ -1,27 +1,29 @@
 //! The comparison's own session with a server, as the super user. Prepares the tree before a
 //! script, and reads all of it afterwards.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{RecvTimeoutError, bounded};
 
 use super::driver::TIMEOUT;
 use super::transcript::{Entry, Seen, Transcript};
-use crate::client::{ClientError, RawConnection, Reply, ToEndpoint, request_frame};
+use crate::client::{ClientError, Reply, ToEndpoint, ZooKeeper, request_frame};
 use crate::compare::launch::{SUPER_DIGEST, SUPER_TOKEN};
 use crate::compare::script::Request;
+use crate::ensemble::tree;
 use crate::jute::Jute;
 use crate::proto::messages::{
     CreateRequest, DeleteRequest, GetAclRequest, GetChildren2Request, GetChildren2Response,
-    GetChildrenRequest, GetChildrenResponse, GetDataRequest,
+    GetDataRequest,
 };
-use crate::proto::{Acl, Zxid};
+use crate::proto::{Acl, Code, Zxid};
 
 /// The parent of all nodes that scripts use.
 pub const ROOT: &str = "/t";
+/// For listing the tree of a script.
+const READ_MAX: Duration = Duration::from_secs(600);
 
 /// The reason why a server cannot be prepared.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +52,7 @@ pub enum ControlSessionError {
 
 /// The session.
 pub struct ControlSession {
-    raw: RawConnection,
+    zk: ZooKeeper,
     xid: i32,
     /// The zxid of the last preparation.
     zxid: i64,
@@ -73,14 +75,13 @@ impl ControlSession {
     }
 
     fn log_in(server: impl ToEndpoint) -> Result<ControlSession, ControlSessionError> {
-        let (mut raw, response) = RawConnection::open(server, 60_000, TIMEOUT)?;
-        raw.send_auth("digest", SUPER_TOKEN.as_bytes())?;
-        let reply = raw.read_reply()?;
-        if reply.header.err != 0 {
-            return Err(ControlSessionError::NotSuper);
+        let mut zk = ZooKeeper::connect(server, 60_000, TIMEOUT)?;
+        match zk.auth("digest", SUPER_TOKEN.as_bytes()) {
+            Err(ClientError::Code(_)) => return Err(ControlSessionError::NotSuper),
+            logged_in => logged_in?,
         }
-        let timeout = Duration::from_millis(response.timeout_ms.unsigned_abs().into());
-        Ok(ControlSession { raw, xid: 0, zxid: 0, ping_interval: timeout / 3 })
+        let timeout = Duration::from_millis(zk.connect_response().timeout_ms.unsigned_abs().into());
+        Ok(ControlSession { zk, xid: 0, zxid: 0, ping_interval: timeout / 3 })
     }
 
     /// Runs `work`, and pings meanwhile. An expiry would take a zxid in the middle of a script, and
@@ -90,8 +91,7 @@ impl ControlSession {
         thread::scope(|scope| {
             let pings = scope.spawn(move || {
                 while ended.recv_timeout(self.ping_interval) == Err(RecvTimeoutError::Timeout) {
-                    self.raw.send_ping()?;
-                    self.raw.read_reply()?;
+                    self.zk.ping()?;
                 }
                 Ok(())
             });
@@ -174,10 +174,8 @@ impl ControlSession {
 
     /// Closes the session.
     #[cfg(any(test, feature = "testing"))]
-    pub fn close(mut self) {
-        if self.raw.send_close_session(self.xid + 1).is_ok() {
-            let _ = self.raw.read_reply(); // The end, either way.
-        }
+    pub fn close(self) {
+        let _ = self.zk.close(); // The end, either way.
     }
 
     fn call(&mut self, request: Request) -> Result<Reply, ControlSessionError> {
@@ -200,9 +198,9 @@ impl ControlSession {
                 let body = request.body(0);
                 bytes.extend(request_frame(self.xid, request.op(), &body));
             }
-            self.raw.send_bytes(&bytes)?;
+            self.zk.raw().send_bytes(&bytes)?;
             for _ in chunk {
-                replies.push(self.raw.read_reply()?);
+                replies.push(self.zk.raw().read_reply()?);
             }
         }
         Ok(replies)
@@ -210,13 +208,10 @@ impl ControlSession {
 
     /// None if the node is missing.
     fn children(&mut self, path: &str) -> Result<Vec<String>, ControlSessionError> {
-        let request =
-            Request::GetChildren(GetChildrenRequest { path: path.to_owned(), watch: false });
-        let reply = self.expect(request, &[0, -101])?;
-        if reply.header.err != 0 {
-            return Ok(Vec::new());
+        match self.zk.children(path, false) {
+            Err(ClientError::Code(Code::NoNode)) => Ok(Vec::new()),
+            children => Ok(children?),
         }
-        Ok(reply.decode::<GetChildrenResponse>()?.children)
     }
 
     /// The paths of the children, sorted, without those that every server has.
@@ -233,22 +228,12 @@ impl ControlSession {
 
     /// Removes all nodes in one pipeline, the deepest first.
     fn remove_below(&mut self, path: &str) -> Result<(), ControlSessionError> {
-        let mut found = Vec::new();
-        let mut open = VecDeque::from(self.below(path)?);
-        while !open.is_empty() {
-            let level: Vec<String> = open.drain(..).collect();
-            let requests: Vec<Request> = level
-                .iter()
-                .map(|path| GetChildrenRequest { path: path.clone(), watch: false })
-                .map(Request::GetChildren)
-                .collect();
-            for (path, reply) in level.iter().zip(self.burst(&requests)?) {
-                if let Ok(reply) = reply.decode::<GetChildrenResponse>() {
-                    open.extend(reply.children.iter().map(|name| format!("{path}/{name}")));
-                }
-            }
-            found.extend(level);
-        }
+        let mut found = match tree::paths(&mut self.zk, path, Instant::now() + READ_MAX) {
+            Err(ClientError::Code(Code::NoNode)) => Vec::new(),
+            paths => paths?,
+        };
+        let is_own = |it: &str| path == "/" && it.split('/').nth(1) == Some("zookeeper");
+        found.retain(|it| it != path && !is_own(it));
         let requests: Vec<Request> = found
             .into_iter()
             .rev()

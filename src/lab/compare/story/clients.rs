@@ -8,6 +8,7 @@ use super::request::{ClientCommand, Operation};
 use crate::client::{ClientError, Reply, ZooKeeper, new_session_request};
 use crate::compare::launch::SUPER_TOKEN;
 use crate::compare::script::{acl_text, data_text};
+use crate::ensemble::tree;
 use crate::proto::messages::{
     ConnectRequest, CreateRequest, CreateResponse, DeleteRequest, ExistsRequest,
     GetAllChildrenNumberRequest, GetAllChildrenNumberResponse, GetChildrenRequest,
@@ -71,7 +72,7 @@ impl Clients {
                 return Ok(summary(answers));
             }
             ClientCommand::DeleteAll(root) => self.session(server).and_then(|zk| {
-                let paths = subtree(zk, root, deadline)?;
+                let paths = tree::paths(zk, root, deadline)?;
                 paths
                     .iter()
                     .rev()
@@ -112,7 +113,7 @@ impl Clients {
         let deadline = Instant::now() + self.timeout;
         let mut zk = self.open_as_super(addr)?;
         let mut lines = Vec::new();
-        for path in subtree(&mut zk, "/", deadline)? {
+        for path in tree::paths(&mut zk, "/", deadline)? {
             check(deadline)?;
             if ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"].contains(&path.as_str()) {
                 continue;
@@ -252,18 +253,4 @@ fn summary(answers: Vec<String>) -> String {
     let runs = answers.chunk_by(|one, next| one == next);
     Vec::from_iter(runs.filter_map(|run| Some(format!("{} {}", run.len(), run.first()?))))
         .join(", ")
-}
-
-/// Sorted, so each parent stands before its children.
-fn subtree(zk: &mut ZooKeeper, root: &str, deadline: Instant) -> Result<Vec<String>> {
-    let mut paths = Vec::new();
-    let mut unread = vec![root.to_owned()];
-    while let Some(path) = unread.pop() {
-        check(deadline)?;
-        let parent = path.trim_end_matches('/');
-        unread.extend(zk.children(&path, false)?.iter().map(|child| format!("{parent}/{child}")));
-        paths.push(path);
-    }
-    paths.sort();
-    Ok(paths)
 }

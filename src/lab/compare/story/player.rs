@@ -1,7 +1,6 @@
 //! Plays a story on one side, and records what its servers do and send.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::mem::{replace, take};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -148,7 +147,7 @@ impl Player<'_> {
         match &step.action {
             Action::Conf(target, setting) => {
                 self.servers.settings.extend((*target == Target::All).then(|| setting.clone()));
-                self.ids(target)?.into_iter().try_for_each(|id| self.servers.get(id)?.set(setting))
+                self.ids(target)?.into_iter().try_for_each(|id| self.servers.set(id, setting))
             }
             Action::Start(target, program) => {
                 let id = self.one(target)?;
@@ -208,9 +207,9 @@ impl Player<'_> {
     }
 
     fn pause(&mut self, id: u16) -> Result<()> {
-        let server = self.servers.get(id)?;
+        let (server, member) = self.servers.get(id)?;
         if server.state.is_active() {
-            server.member.pause(self.side.timeout)?;
+            member.pause(self.side.timeout)?;
             server.state = State::Paused;
         }
         Ok(())
@@ -218,11 +217,12 @@ impl Player<'_> {
 
     fn resume(&mut self, target: &Target) -> Result<()> {
         let ids = self.ids(target)?;
-        let named = self.servers.all.iter_mut().filter(|(id, _)| ids.contains(id));
-        let paused = Vec::from_iter(named.filter(|(_, server)| server.state == State::Paused));
+        let paused =
+            Vec::from_iter(ids.iter().filter(|id| self.servers.state(**id) == State::Paused));
         ensure!(!paused.is_empty(), "none of the servers {ids:?} is paused");
-        for (_, server) in paused {
-            server.member.signal(Signal::CONT)?;
+        for id in paused {
+            let (server, member) = self.servers.get(*id)?;
+            member.signal(Signal::CONT)?;
             server.state = State::Silent;
         }
         Ok(())
@@ -249,7 +249,7 @@ impl Player<'_> {
             .any(|id| matches!(self.rested.state(*id), Some(State::Leader | State::Follower)));
         let mut zk = self
             .clients
-            .open_as_super(self.servers.get(server)?.addr())
+            .open_as_super(self.servers.addr(server)?)
             .context("the super user's session")?;
         // Java's learners report a new session in their next ping, unless their role ends before.
         self.await_rest(&[])?;
@@ -267,19 +267,13 @@ impl Player<'_> {
     fn remove(&mut self, ids: &[u16]) -> Result<()> {
         self.reconfigure(ids, Vec::new())?;
         self.await_rest(ids)?;
-        self.servers.kill(ids)?;
-        for id in ids {
-            fs::remove_dir_all(&self.servers.get(*id)?.member.dir)?;
-            self.servers.all.remove(id);
-        }
-        Ok(())
+        self.servers.remove(ids)
     }
 
     fn connect(&mut self, id: u16) -> Result<()> {
-        let server = self.servers.get(id)?;
         let has_unanswered = self.in_flight.iter().any(|(_, sent)| sent.server == id);
-        if server.state.is_active() && !has_unanswered {
-            self.clients.connect(id, server.addr()).context("the new session")?;
+        if self.servers.state(id).is_active() && !has_unanswered {
+            self.clients.connect(id, self.servers.addr(id)?).context("the new session")?;
         }
         Ok(())
     }
@@ -302,7 +296,7 @@ impl Player<'_> {
             return Ok(());
         }
         ensure!(
-            self.servers.get(id)?.state != State::Paused,
+            self.servers.state(id) != State::Paused,
             "server {id} is paused: end the line with &"
         );
         self.collect(|server| server == id)?;
@@ -333,7 +327,7 @@ impl Player<'_> {
             "{} is connected to server {server}; `take` moves a session",
             line.who
         );
-        self.scripts.set_server(self.servers.get(id)?.addr().into());
+        self.scripts.set_server(self.servers.addr(id)?.into());
         self.scripts.play(&Script { steps: vec![line.clone()] });
         let transcript = self.scripts.transcript_mut();
         let entries = take(&mut transcript.entries);
@@ -354,10 +348,10 @@ impl Player<'_> {
 
     fn shell(&mut self, ids: &[u16], script: &str) -> Result<()> {
         let mut outputs = Vec::new();
-        let dir = self.servers.dir.clone();
+        let dir = self.servers.ensemble.dir.clone();
         for id in ids {
             let (status, output) =
-                shell::run(*id, self.servers.get(*id)?, &dir, script, self.side.timeout)?;
+                shell::run(*id, self.servers.ensemble.node(*id)?, &dir, script, self.side.timeout)?;
             self.seen.add(&output);
             if !status.success() {
                 self.seen.fail(&format!("at server {id}, {status}"));
@@ -383,13 +377,13 @@ impl Player<'_> {
             }
             Condition::Sent(pattern) => {
                 let earlier = self.recorded.iter().skip(self.recorded_before_line);
-                let latest = self.servers.relay.messages.lock();
+                let latest = self.servers.messages();
                 let mut messages = earlier.flat_map(|step| &step.messages).chain(&*latest);
                 (!messages.any(|it| pattern.matches(it))).then(|| "no such message was sent".into())
             }
             Condition::Logged(target, text) => {
                 let id = self.one(target)?;
-                (!shell::has_logged(self.servers.get(id)?, text)?)
+                (!shell::has_logged(self.servers.ensemble.node(id)?, text)?)
                     .then(|| format!("server {id} has not logged it"))
             }
         })
@@ -426,12 +420,12 @@ impl Player<'_> {
     }
 
     fn await_rest(&mut self, ignored: &[u16]) -> Result<View> {
-        let before = self.servers.relay.messages.lock().len();
+        let before = self.servers.messages().len();
         let mut view = View::default();
         self.poll(|player| {
             let earlier = replace(&mut view, player.servers.view()?);
             view.0.retain(|id, _| !ignored.contains(id));
-            let messages = player.servers.relay.messages.lock();
+            let messages = player.servers.messages();
             let traffic =
                 Traffic { since_rest: &messages, since_step: messages.split_at(before).1 };
             // The servers are asked one after the other, so a single view may never have been true.
@@ -445,7 +439,7 @@ impl Player<'_> {
     fn poll(&mut self, mut unmet: impl FnMut(&mut Self) -> Result<Option<String>>) -> Result<()> {
         let deadline = Instant::now() + self.side.timeout;
         while let Some(why) = unmet(self)? {
-            self.servers.relay.check_room()?;
+            self.servers.ensemble.check_room()?;
             if Instant::now() > deadline {
                 bail!("after {} s, {why}", self.side.timeout.as_secs());
             }
@@ -457,7 +451,7 @@ impl Player<'_> {
     fn record(&mut self, view: &View) {
         let members = self.rested.0.iter().chain(&view.0);
         self.recorded.push(RecordedStep {
-            messages: take(&mut *self.servers.relay.messages.lock()),
+            messages: self.servers.ensemble.take_messages(),
             leader: view.leader(),
             serving: view.ids(State::serves).into_iter().collect(),
             quorums: members.filter_map(|(id, it)| Some((*id, it.quorum.clone()?))).collect(),
@@ -471,7 +465,8 @@ impl Player<'_> {
         for (id, server) in &self.servers.all {
             let mut seen =
                 Observation { step: format!("{TREE_STEP} {id}"), ..Observation::default() };
-            match server.state.serves().then(|| self.clients.tree(server.addr())) {
+            let addr = self.servers.addr(*id).ok().filter(|_| server.state.serves());
+            match addr.map(|addr| self.clients.tree(addr)) {
                 None => seen.add(&format!("not read: {}", server.state)),
                 Some(Err(error)) => seen.fail(&error.to_string()),
                 Some(Ok(tree)) => match *first_with.entry(tree.clone()).or_insert(id) {

@@ -1,36 +1,28 @@
 //! The servers of one side of a story, and the network between them.
-//!
-//! As in a local cluster, each member resolves `localhost` to an address of its own. So the ensembles
-//! of all sides can have the same ports, and the text of their configuration needs no mask.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
-use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::Signal;
+use parking_lot::MutexGuard;
 
 use super::model::{ID_MAX, Program, State, Story};
 use super::rest::{MemberView, View};
 use super::setting::{SUPER_KEY, Setting};
 use crate::client::four_letter_word;
-use crate::common::net::reserved_port::Port;
 use crate::common::os::process::Process;
-use crate::common::os::watchdog::Watchdog;
 use crate::common::text::{properties, text_file};
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
-use crate::compare::launch::{Implementation, SUPER_DIGEST, Setup};
+use crate::compare::launch::SUPER_DIGEST;
 use crate::compare::protocol::Mode;
-use crate::ensemble::relay::{RelayThread, Route, RouteKind, write_hosts};
-use crate::ensemble::{Member, Peer, Peers, QUICK_START, Release};
+use crate::ensemble::roles::ASK_TIMEOUT;
+use crate::ensemble::{Ensemble, Implementation, Member, Node, Peer, Peers, Relaying, Release};
 use crate::proto::Zxid;
 use crate::status::verdict::Timings;
-use crate::status::verdict::srvr_field;
+use crate::trace::Message;
 
 /// Each step ends with pings, which come every half tick. Java notices a partition after `syncLimit`,
 /// which must also outlast the stalls of a busy machine. The logs are short, to be searched.
@@ -40,17 +32,10 @@ initLimit=75
 syncLimit=30
 maxSessionTimeout=3600000
 preAllocSize=64
-dataDir=./data
-clientPortAddress=127.0.0.1
 admin.enableServer=false
 4lw.commands.whitelist=*
 ";
-/// A starting server may accept a connection and never answer it, but it answers the next one.
-const ASK_MAX: Duration = Duration::from_secs(2);
 const CONF_BYTES_MAX: u64 = 1 << 20;
-/// The second try is for a server that was still writing when its own watchdog killed it.
-const REMOVAL: &str =
-    r#"rm -rf "$1" 2>/dev/null || { sleep 1; chmod -R u+rwx "$1"; rm -rf "$1"; }"#;
 
 /// How one side plays a story.
 #[derive(Debug, Clone)]
@@ -82,35 +67,31 @@ pub fn claim_ensemble(has_relay: bool) -> Result<Peers> {
 
 /// Whether all messages of this server would pass the relay.
 pub fn is_traceable(implementation: &Implementation) -> Result<bool> {
-    let Implementation::Java(java) = implementation else {
-        return Ok(implementation.version().is_none_or(|version| !version.starts_with("0.1.")));
-    };
+    let Implementation::Java(java) = implementation else { return Ok(true) };
     Ok(java.release().is_none_or(|release| release >= Release(3, 8, 2))
         && java.reads_hosts_file()?)
 }
 
 /// Dropping it ends the servers, and removes their files.
 pub(super) struct Servers<'a> {
+    pub ensemble: Ensemble,
+    /// Invariant: has the ids of the ensemble's nodes.
     pub all: BTreeMap<u16, Server>,
-    pub relay: RelayThread,
     /// The members, as the story has made them.
     pub members: Peers,
     /// For all servers, also for later ones.
     pub settings: Vec<Setting>,
-    pub dir: PathBuf,
     side: &'a Side<'a>,
     partition: Vec<Vec<u16>>,
-    _removal: Option<Watchdog>,
 }
 
+/// What the story knows of a node.
 pub(super) struct Server {
-    pub member: Member,
     /// What was last seen or caused.
     pub state: State,
     /// The end of its log, if it has ended by itself and nobody has reported that yet.
     pub end_report: Option<String>,
     program: Program,
-    client_port: Port,
     properties: Vec<Setting>,
     has_answered: bool,
     /// The last members that its files have named. A standalone server has none.
@@ -120,34 +101,19 @@ pub(super) struct Server {
 impl<'a> Servers<'a> {
     /// Creates the files of the first members, and starts none.
     pub(super) fn new(story: &Story, side: &'a Side<'a>) -> Result<Servers<'a>> {
-        let mut removal = None;
-        let dir = match &side.keep {
-            Some(dir) => std::path::absolute(dir)?,
-            None => {
-                let dir = tempfile::Builder::new()
-                    .prefix("zabkeeper-story-")
-                    .permissions(fs::Permissions::from_mode(0o700))
-                    .tempdir()?
-                    .keep();
-                removal =
-                    Some(Watchdog::start(Watchdog::command(REMOVAL).arg(&dir).process_group(0))?);
-                dir
-            }
-        };
         let mut settings =
             Vec::from_iter((side.mode == Mode::JavaFailover).then_some("failover=java"));
         if story.changes_members() {
             settings.extend(["reconfigEnabled=true", "standaloneEnabled=false"]);
         }
+        let relaying = Relaying { network: side.network, is_traced: true, has_clients: false };
         let mut servers = Servers {
+            ensemble: Ensemble::new(side.keep.as_deref(), side.ensemble.clone(), relaying)?,
             all: BTreeMap::new(),
-            relay: RelayThread::start()?,
             members: Peers::default(),
             settings: settings.into_iter().map(Setting::parse).collect::<Result<_>>()?,
-            dir,
             side,
             partition: Vec::new(),
-            _removal: removal,
         };
         let ids = 1..=story.voters + story.observers;
         for id in ids.clone().filter(|_| !story.is_standalone()) {
@@ -167,41 +133,66 @@ impl<'a> Servers<'a> {
 
     /// Creates the files of a server that knows these members.
     pub(super) fn create(&mut self, id: u16, members: &Peers) -> Result<()> {
-        let dir = self.dir.join(id.to_string());
-        let client_port = Port::claim()?;
-        let conf =
-            format!("{CONF}clientPort={}\n{SUPER_KEY}={SUPER_DIGEST}\n", client_port.number());
-        let created = members.create_member(id, &dir, &dir.join("data"), &conf);
-        let mut member = created.with_context(|| dir.display().to_string())?;
-        member.is_group = true;
-        if let Some(network) = self.side.network {
-            write_hosts(&dir, address(network, id))?;
-        }
-        let mut server = Server {
-            member,
+        self.ensemble.create(id, members, &format!("{CONF}{SUPER_KEY}={SUPER_DIGEST}\n"))?;
+        let server = Server {
             state: State::Stopped,
             end_report: None,
             program: Program::Own,
-            client_port,
             properties: Vec::new(),
             has_answered: false,
             quorum: None,
         };
-        self.settings.iter().try_for_each(|setting| server.set(setting))?;
         self.all.insert(id, server);
+        self.settings.clone().iter().try_for_each(|setting| self.set(id, setting))
+    }
+
+    /// Ends these servers, and removes their files.
+    pub(super) fn remove(&mut self, ids: &[u16]) -> Result<()> {
+        self.kill(ids)?;
+        for id in ids {
+            std::fs::remove_dir_all(&self.ensemble.node(*id)?.member.dir)?;
+            self.all.remove(id);
+            self.ensemble.nodes.remove(id);
+        }
         Ok(())
     }
 
-    pub(super) fn get(&mut self, id: u16) -> Result<&mut Server> {
-        self.all.get_mut(&id).with_context(|| format!("there is no server {id}"))
+    pub(super) fn get(&mut self, id: u16) -> Result<(&mut Server, &mut Member)> {
+        let server = self.all.get_mut(&id).with_context(|| format!("there is no server {id}"))?;
+        Ok((server, &mut self.ensemble.node_mut(id)?.member))
+    }
+
+    /// What was last seen or caused.
+    pub(super) fn state(&self, id: u16) -> State {
+        self.all.get(&id).map_or(State::Stopped, |server| server.state)
+    }
+
+    /// The address for clients.
+    pub(super) fn addr(&self, id: u16) -> Result<SocketAddr> {
+        Ok(self.ensemble.node(id)?.addr())
+    }
+
+    /// The messages that nobody has taken yet. The relay waits while this is held.
+    pub(super) fn messages(&self) -> MutexGuard<'_, Vec<Message>> {
+        self.ensemble.relay.messages.lock()
+    }
+
+    /// Counts from the next start on.
+    pub(super) fn set(&mut self, id: u16, setting: &Setting) -> Result<()> {
+        let (server, member) = self.get(id)?;
+        if setting.is_property {
+            server.properties.push(setting.clone());
+            return Ok(());
+        }
+        member.set_conf(&setting.key, &setting.value).context("zoo.cfg")
     }
 
     /// Returns false if it was running.
     pub(super) fn start(&mut self, id: u16, program: Option<Program>) -> Result<bool> {
-        let side = self.side;
-        let server = self.get(id)?;
-        server.await_stop(side.timeout)?;
-        if server.member.is_running() {
+        let programs = self.side.programs;
+        self.await_stop(id)?;
+        let (server, member) = self.get(id)?;
+        if member.is_running() {
             ensure!(
                 program.is_none_or(|it| it == server.program),
                 "server {id} runs: restart it to change its program"
@@ -212,140 +203,41 @@ impl<'a> Servers<'a> {
         server.state = State::Silent;
         server.has_answered = false;
         let implementation = match server.program {
-            Program::Own => side.programs.own,
-            Program::Reference => side.programs.reference,
+            Program::Own => programs.own,
+            Program::Reference => programs.reference,
         };
-        let mut setup = Setup { jvm: QUICK_START.map(str::to_owned).into(), ..Setup::default() };
-        setup.properties.extend(side.network.map(|_| "jdk.net.hosts.file=hosts".to_owned()));
-        setup
-            .properties
-            .extend(server.properties.iter().map(|it| format!("{}={}", it.key, it.value)));
-        let mut command =
-            implementation.command(&server.member.conf_path(), &setup.jvm, &setup.properties);
-        self.set_routes()?;
-        self.get(id)?
-            .member
-            .spawn(&mut command)
-            .with_context(|| format!("the start of {implementation}"))?;
+        let properties = server.properties.iter().map(|it| format!("{}={}", it.key, it.value));
+        let properties = Vec::from_iter(properties);
+        self.ensemble.start(id, implementation, &properties)?;
         Ok(true)
     }
 
     /// The leader is last, so that it hands nothing over to a server that stops too.
     pub(super) fn stop(&mut self, ids: &[u16], awaits_end: bool) -> Result<()> {
-        let mut servers = Vec::from_iter(self.all.iter_mut().filter(|(id, _)| ids.contains(id)));
-        servers.sort_by_key(|(_, server)| server.state == State::Leader);
-        for (_, server) in servers {
-            if server.member.is_running() {
-                server.member.signal(Signal::TERM)?;
-                // A paused process handles the first signal only after this one.
-                server.member.signal(Signal::CONT)?;
-            }
-            server.state = State::Stopped;
+        let mut ids = ids.to_vec();
+        ids.sort_by_key(|id| (self.state(*id) == State::Leader, *id));
+        for id in ids {
+            self.ensemble.terminate(id)?;
+            self.get(id)?.0.state = State::Stopped;
             if awaits_end {
-                server.await_stop(self.side.timeout)?;
+                self.await_stop(id)?;
             }
         }
-        self.set_routes()
+        self.ensemble.update_routes()
     }
 
     /// Waits for the servers that `stop` has not waited for.
     pub(super) fn await_stops(&mut self) -> Result<()> {
-        self.all.values_mut().try_for_each(|server| server.await_stop(self.side.timeout))
+        Vec::from_iter(self.all.keys().copied()).into_iter().try_for_each(|id| self.await_stop(id))
     }
 
-    pub(super) fn kill(&mut self, ids: &[u16]) -> Result<()> {
-        // All at once, so that none of them reacts to the end of another.
-        for id in ids {
-            self.get(*id)?.member.signal(Signal::KILL)?;
-        }
-        for id in ids {
-            let server = self.get(*id)?;
-            server.member.kill();
-            server.state = State::Stopped;
-        }
-        self.set_routes()
-    }
-
-    pub(super) fn set_partition(&mut self, sides: Vec<Vec<u16>>) -> Result<()> {
-        self.partition = sides;
-        self.set_routes()
-    }
-
-    /// Asks each server what it does.
-    pub(super) fn view(&mut self) -> Result<View> {
-        let mut view = View::default();
-        for (id, server) in &mut self.all {
-            let zxid = server.ask();
-            // The server replaces these files now and then, and a story may remove them.
-            server.quorum = server.read_quorum().map(Arc::new).or(server.quorum.take());
-            let read_only = server.properties.iter().rfind(|it| it.key == "readonlymode.enabled");
-            let member = MemberView {
-                state: server.state,
-                awaits_voter: server.state == State::Looking && server.awaits_voter(),
-                zxid,
-                side: side_of(&self.partition, *id),
-                quorum: server.quorum.clone(),
-                may_be_read_only: read_only.is_some_and(|it| it.value.eq_ignore_ascii_case("true")),
-            };
-            view.0.insert(*id, member);
-        }
-        self.set_routes()?;
-        Ok(view)
-    }
-
-    /// A stopped member has no routes, so that connections to it are refused, as without a relay.
-    fn set_routes(&mut self) -> Result<()> {
-        let Some(network) = self.side.network else { return Ok(()) };
-        let running =
-            self.all.iter().filter(|(_, it)| it.state.is_active() || it.member.pid().is_some());
-        let running = Vec::from_iter(running.map(|(id, _)| *id));
-        let mut routes = Vec::new();
-        for to in self.side.ensemble.peers.iter().filter(|peer| running.contains(&peer.id)) {
-            for from in running.iter().copied().filter(|from| *from != to.id) {
-                routes.extend([to.quorum_port, to.election_port].map(|port| Route {
-                    listen: SocketAddrV4::new(address(network, from), port),
-                    target: SocketAddrV4::new(address(network, to.id), port),
-                    kind: if port == to.quorum_port {
-                        RouteKind::Quorum
-                    } else {
-                        RouteKind::Election
-                    },
-                    is_cut: side_of(&self.partition, from) != side_of(&self.partition, to.id),
-                    traced: Some((from, to.id)),
-                }));
-            }
-        }
-        self.relay.set_routes(routes)
-    }
-}
-
-impl Server {
-    pub(super) fn addr(&self) -> SocketAddr {
-        self.client_port.addr()
-    }
-
-    /// Counts from the next start on.
-    pub(super) fn set(&mut self, setting: &Setting) -> Result<()> {
-        if setting.is_property {
-            self.properties.push(setting.clone());
-            return Ok(());
-        }
-        self.member.set_conf(&setting.key, &setting.value).context("zoo.cfg")
-    }
-
-    /// `dataDir` and `dataLogDir`, as `zoo.cfg` names them now.
-    pub(super) fn data_dirs(&self) -> Result<[PathBuf; 2]> {
-        let conf = read_settings(&self.member.conf_path())?;
-        let data = conf.get("dataDir").context("zoo.cfg has no dataDir")?;
-        let dirs = [data, conf.get("dataLogDir").unwrap_or(data)];
-        Ok(dirs.map(|dir| self.member.dir.join(dir).components().collect()))
-    }
-
-    fn await_stop(&mut self, timeout: Duration) -> Result<()> {
-        if self.state == State::Stopped {
-            self.member.await_end(timeout);
+    fn await_stop(&mut self, id: u16) -> Result<()> {
+        let timeout = self.side.timeout;
+        let (server, member) = self.get(id)?;
+        if server.state == State::Stopped {
+            member.await_end(timeout);
             ensure!(
-                !self.member.is_running(),
+                !member.is_running(),
                 "a server still runs {} s after SIGTERM",
                 timeout.as_secs()
             );
@@ -353,66 +245,101 @@ impl Server {
         Ok(())
     }
 
+    pub(super) fn kill(&mut self, ids: &[u16]) -> Result<()> {
+        self.ensemble.kill(ids)?;
+        for id in ids {
+            self.get(*id)?.0.state = State::Stopped;
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_partition(&mut self, sides: Vec<Vec<u16>>) -> Result<()> {
+        self.partition = sides;
+        self.ensemble.partition(&self.partition)
+    }
+
+    /// Asks each server what it does.
+    pub(super) fn view(&mut self) -> Result<View> {
+        let mut view = View::default();
+        for (id, server) in &mut self.all {
+            let node = self.ensemble.node_mut(*id)?;
+            let zxid = server.ask(node);
+            // The server replaces these files now and then, and a story may remove them.
+            server.quorum = read_quorum(&node.member).map(Arc::new).or(server.quorum.take());
+            let read_only = server.properties.iter().rfind(|it| it.key == "readonlymode.enabled");
+            let member = MemberView {
+                state: server.state,
+                awaits_voter: server.state == State::Looking && awaits_voter(node),
+                zxid,
+                side: self.partition.iter().position(|side| side.contains(id)),
+                quorum: server.quorum.clone(),
+                may_be_read_only: read_only.is_some_and(|it| it.value.eq_ignore_ascii_case("true")),
+            };
+            view.0.insert(*id, member);
+        }
+        self.ensemble.update_routes()?;
+        Ok(view)
+    }
+}
+
+impl Server {
     /// Updates `state`, and returns the last zxid of a server with a role.
-    fn ask(&mut self) -> Option<Zxid> {
+    fn ask(&mut self, node: &mut Node) -> Option<Zxid> {
         if !self.state.is_active() {
             return None;
         }
-        if let Some(status) = self.member.ended() {
+        if let Some(status) = node.member.ended() {
             self.state = if self.has_answered { State::Ended } else { State::Refused };
-            self.end_report = Some(format!("{status}; {}", self.member.log_tail()));
+            self.end_report = Some(format!("{status}; {}", node.member.log_tail()));
             return None;
         }
         self.state = State::Silent;
         // Asked before the answer too, because the process may end right after it.
-        let was_loading = !self.has_answered && self.may_be_loading();
-        let answer =
-            four_letter_word(self.addr(), "srvr", ASK_MAX).ok().filter(|it| !it.is_empty())?;
-        if (was_loading || (!self.has_answered && self.may_be_loading()))
-            && srvr_field(&answer, "Mode").is_none()
-        {
+        let is_loading = || !self.has_answered && may_be_loading(&node.member);
+        let was_loading = is_loading();
+        let answer = node.srvr();
+        if answer.text.is_empty() || (answer.mode.is_none() && (was_loading || is_loading())) {
             return None;
         }
-        self.state = srvr_field(&answer, "Mode").and_then(State::named).unwrap_or(State::Looking);
+        self.state = answer.mode.as_deref().and_then(State::named).unwrap_or(State::Looking);
         // Java's standalone server opens its port before it loads its data.
         self.has_answered |= self.quorum.is_some() || self.state.serves();
-        Zxid::from_hex(srvr_field(&answer, "Zxid")?.strip_prefix("0x")?)
+        answer.zxid
     }
+}
 
-    /// Java's server answers the same with and without the argument.
-    fn awaits_voter(&self) -> bool {
-        let answer = four_letter_word(self.addr(), &format!("srvr{}", Timings::ARGUMENT), ASK_MAX);
-        answer.is_ok_and(|text| text.contains("in the runbook"))
-    }
+/// Java's server answers the same with and without the argument.
+fn awaits_voter(node: &Node) -> bool {
+    let answer = four_letter_word(node.addr(), &format!("srvr{}", Timings::ARGUMENT), ASK_TIMEOUT);
+    answer.is_ok_and(|text| text.contains("in the runbook"))
+}
 
-    /// zabkeeper answers while it loads its data, which it may still refuse. It has loaded them once it
-    /// has the thread `QuorumPeer`. The threads of a script around a server tell nothing.
-    fn may_be_loading(&self) -> bool {
-        let threads = self.member.pid().and_then(|pid| Process::with_id(pid).threads().ok());
-        let names =
-            Vec::from_iter(threads.into_iter().flatten().filter_map(|(_, it)| it.name().ok()));
-        let has = |start: &str| names.iter().any(|name| name.starts_with(start));
-        has("LogWriter") && !has("QuorumPeer")
-    }
+/// zabkeeper answers while it loads its data, which it may still refuse. It has loaded them once it
+/// has the thread `QuorumPeer`. The threads of a script around a server tell nothing.
+fn may_be_loading(member: &Member) -> bool {
+    let threads = member.pid().and_then(|pid| Process::with_id(pid).threads().ok());
+    let names = Vec::from_iter(threads.into_iter().flatten().filter_map(|(_, it)| it.name().ok()));
+    let has = |start: &str| names.iter().any(|name| name.starts_with(start));
+    has("LogWriter") && !has("QuorumPeer")
+}
 
-    fn read_quorum(&self) -> Option<QuorumVerifier> {
-        let mut conf = read_settings(&self.member.conf_path()).ok()?;
-        if let Some(file) = conf.get("dynamicConfigFile") {
-            conf = read_settings(&self.member.dir.join(file)).ok()?;
-        }
-        let quorum = QuorumVerifier::parse(&conf, &VerifierOptions::default()).ok();
-        quorum.filter(|it| !it.voting_members().is_empty())
+fn read_quorum(member: &Member) -> Option<QuorumVerifier> {
+    let mut conf = read_settings(&member.conf_path()).ok()?;
+    if let Some(file) = conf.get("dynamicConfigFile") {
+        conf = read_settings(&member.dir.join(file)).ok()?;
     }
+    let quorum = QuorumVerifier::parse(&conf, &VerifierOptions::default()).ok();
+    quorum.filter(|it| !it.voting_members().is_empty())
+}
+
+/// `dataDir` and `dataLogDir`, as `zoo.cfg` names them now.
+pub(super) fn data_dirs(member: &Member) -> Result<[PathBuf; 2]> {
+    let conf = read_settings(&member.conf_path())?;
+    let data = conf.get("dataDir").context("zoo.cfg has no dataDir")?;
+    let dirs = [data, conf.get("dataLogDir").unwrap_or(data)];
+    Ok(dirs.map(|dir| member.dir.join(dir).components().collect()))
 }
 
 fn read_settings(path: &Path) -> Result<BTreeMap<String, String>> {
     Ok(properties::load(&text_file::read_bytes(path, CONF_BYTES_MAX)?)?)
-}
-
-fn side_of(partition: &[Vec<u16>], id: u16) -> Option<usize> {
-    partition.iter().position(|side| side.contains(&id))
-}
-
-fn address(network: u8, id: u16) -> Ipv4Addr {
-    Ipv4Addr::new(127, 2, network, id as u8)
 }

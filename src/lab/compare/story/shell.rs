@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use super::servers::Server;
+use super::servers::data_dirs;
+use crate::ensemble::Node;
 use crate::ensemble::process::Process;
 
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
@@ -20,12 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// `side_dir`, whose name differs between runs. Processes that the script leaves behind are killed.
 pub(super) fn run(
     id: u16,
-    server: &Server,
+    server: &Node,
     side_dir: &Path,
     script: &str,
     timeout: Duration,
 ) -> Result<(ExitStatus, String)> {
-    let [data_dir, data_log_dir] = server.data_dirs()?;
+    let [data_dir, data_log_dir] = data_dirs(&server.member)?;
     let mut output = tempfile::tempfile()?;
     let mut shell = Command::new("/bin/sh");
     // With -u, a misspelt variable does not turn `$DATADIR/*` into `/*`.
@@ -64,7 +65,7 @@ pub(super) fn run(
 }
 
 /// So a blank in the name of the temporary directory cannot split an unquoted variable.
-fn relative<'a>(dir: &'a Path, server: &Server) -> &'a Path {
+fn relative<'a>(dir: &'a Path, server: &Node) -> &'a Path {
     match dir.strip_prefix(&server.member.dir) {
         Ok(inside) if inside.as_os_str().is_empty() => Path::new("."),
         Ok(inside) => inside,
@@ -73,8 +74,8 @@ fn relative<'a>(dir: &'a Path, server: &Server) -> &'a Path {
 }
 
 /// Whether one of the server's transaction logs has this text.
-pub(super) fn has_logged(server: &Server, text: &str) -> Result<bool> {
-    let [_, dir] = server.data_dirs()?;
+pub(super) fn has_logged(server: &Node, text: &str) -> Result<bool> {
+    let [_, dir] = data_dirs(&server.member)?;
     let entries = match fs::read_dir(dir.join("version-2")) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
         entries => entries?,
