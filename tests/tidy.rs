@@ -33,7 +33,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("lab/cluster", "trace ensemble"),
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),
-    ("lab/bench", "fault"),
+    ("lab/bench", "ensemble fault"),
     ("lab/compare", "trace ensemble fault"),
     ("lab/rehearse", "ensemble fault compare"),
 ];

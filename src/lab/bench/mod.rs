@@ -7,7 +7,6 @@
 pub mod args;
 mod argument_error;
 pub mod maintenance;
-mod moving_session;
 pub mod outage;
 mod pauses;
 pub mod replaced_leader;

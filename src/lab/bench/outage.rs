@@ -17,11 +17,11 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use super::args::OutageArgs;
-use super::moving_session::MovingSession;
 use super::replaced_leader::Paused;
 use super::report::Report;
 use crate::client::ClientError;
 use crate::common::os::process_exit;
+use crate::ensemble::session::MovingSession;
 use crate::loadgen::control::Measured;
 use crate::loadgen::outcome::Outcome;
 use crate::loadgen::requests::node_path;

@@ -10,10 +10,10 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::args::PausesArgs;
-use super::moving_session::MovingSession;
 use super::report::Report;
 use crate::client::ClientError;
 use crate::common::time::wall_ms;
+use crate::ensemble::session::MovingSession;
 use crate::loadgen::control::{Control, Monitoring};
 use crate::loadgen::outcome::Outcome;
 use crate::loadgen::requests::node_path;

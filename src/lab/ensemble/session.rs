@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
 use crate::proto::Zxid;
 
-pub(super) struct MovingSession<'a> {
+pub(crate) struct MovingSession<'a> {
     servers: &'a [Endpoint],
     /// The index of the next server.
     next: usize,
@@ -19,7 +19,7 @@ pub(super) struct MovingSession<'a> {
 }
 
 impl<'a> MovingSession<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         servers: &'a [Endpoint],
         first: usize,
         session_timeout_ms: i32,
@@ -39,7 +39,7 @@ impl<'a> MovingSession<'a> {
 
     /// Makes one attempt. After any error but a server's code, the next one goes to the next server.
     /// After an expiry it opens a new session.
-    pub(super) fn call<T>(
+    pub(crate) fn call<T>(
         &mut self,
         request: impl FnOnce(&mut ZooKeeper) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
@@ -73,7 +73,7 @@ impl<'a> MovingSession<'a> {
         result
     }
 
-    pub(super) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         if let Some(zk) = self.connection.take() {
             // The run is over, so a failure does not matter.
             let _ = zk.close();
