@@ -46,12 +46,15 @@ pub(super) fn run(dir: &Directory, args: &TraceArgs) -> Result {
         for reader in &mut readers {
             lines.extend(reader.read()?);
         }
+        let mut marks = diagram::new_leaders(&lines);
         lines.retain(|line| ids.is_empty() || ids.contains(&line.from) || ids.contains(&line.to));
         if args.pings {
             lines.sort_by_key(|line| line.time);
         }
         if let Some(path) = &args.diagram {
-            return draw(&lines, TraceReader::new(folder.join(MARKS)).read()?, path);
+            marks.extend(TraceReader::new(folder.join(MARKS)).read()?);
+            marks.sort_by_key(|mark| mark.time);
+            return draw(&lines, marks, path);
         }
         match print(&lines, args.json) {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => return Ok(()),

@@ -64,7 +64,7 @@ pub fn svg(lines: &[Line]) -> String {
     let mut body = lanes.lines(0);
     let mut width = lanes.width();
     let mut top = 0;
-    for (index, line) in with_new_leaders(lines).iter().enumerate() {
+    for (index, line) in lines.iter().enumerate() {
         if index % ROWS_BETWEEN_HEADS == 0 {
             body += &band(top, "whitesmoke");
             body += &format!("<g transform=\"translate(0 {})\">{}</g>\n", top + 2, lanes.heads());
@@ -91,19 +91,13 @@ pub fn svg(lines: &[Line]) -> String {
     )
 }
 
-/// Adds a mark before the first LEADERINFO of each epoch.
-fn with_new_leaders(lines: &[Line]) -> Vec<Line> {
-    let mut marked = Vec::new();
+/// A mark at the first LEADERINFO of each epoch. `lines` must be those of all members.
+pub fn new_leaders(lines: &[Line]) -> Vec<Line> {
     let mut epoch = None;
-    for line in lines {
-        if let Some(new) = line.new_epoch()
-            && epoch.replace(new) != Some(new)
-        {
-            marked.push(Line::mark(line.time, format!("server {} leads", line.from)));
-        }
-        marked.push(line.clone());
-    }
-    marked
+    let firsts = lines
+        .iter()
+        .filter(|line| line.new_epoch().is_some_and(|new| epoch.replace(new) != Some(new)));
+    firsts.map(|line| Line::mark(line.time, format!("server {} leads", line.from))).collect()
 }
 
 fn band(top: usize, colour: &str) -> String {

@@ -27,6 +27,7 @@ pub struct Stream {
     state: State,
     /// The start of an incomplete message.
     unread: Vec<u8>,
+    is_unused: bool,
 }
 
 #[derive(Debug)]
@@ -44,21 +45,27 @@ impl Stream {
     pub fn new(port: Port, is_from_caller: bool) -> Stream {
         let has_hello = port == Port::Election && is_from_caller;
         let state = if has_hello { State::Hello } else { State::Messages };
-        Stream { port, state, unread: Vec::new() }
+        Stream { port, state, unread: Vec::new(), is_unused: true }
     }
 
     /// Follows a connection whose earlier bytes are unknown.
     pub fn joined(port: Port) -> Stream {
-        Stream { port, state: State::Searching, unread: Vec::new() }
+        Stream { port, state: State::Searching, unread: Vec::new(), is_unused: false }
     }
 
     /// Takes the bytes of one read, and returns the messages that they complete.
     pub fn push(&mut self, bytes: &[u8]) -> Vec<Content> {
+        self.is_unused = false;
         match self.state {
             State::Encrypted => Vec::new(),
             State::Searching => self.search(bytes),
             State::Hello | State::Messages | State::Snapshot(_) => self.decode(bytes),
         }
+    }
+
+    /// Whether it is known that no byte has passed.
+    pub fn is_unused(&self) -> bool {
+        self.is_unused
     }
 
     /// The last messages of a direction that has ended.

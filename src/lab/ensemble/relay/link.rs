@@ -117,6 +117,10 @@ impl Link {
     /// Moves what can move without waiting. Returns whether the link is still in use.
     pub(super) fn forward(&mut self, traffic: &mut Traffic<'_, '_>) -> bool {
         self.there.read(&self.caller, traffic);
+        // A member's page probes the ports of the others, which would fill the trace.
+        if self.there.has_ended && self.there.tracer.take_if(|it| it.stream.is_unused()).is_some() {
+            self.back.tracer = None;
+        }
         self.clear_requests(traffic.sessions);
         if traffic.sessions.is_cut(self.session()) {
             // What a client has given up must not arrive later, and take its session back.
