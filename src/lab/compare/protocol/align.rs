@@ -83,7 +83,8 @@ fn align(step: usize, is_by_type: bool, lefts: &[Entry], rights: &[Entry]) -> Ve
     let mut last_place = 0;
     for right in rights.iter().filter(|entry| entry.step == step) {
         let is_ordered = right.message.port == Port::Quorum;
-        let kind = is_by_type.then_some(right.content.kind);
+        // A learner's ACK waits for its disk, and so races with the next request of its client.
+        let kind = Some(right.content.kind).filter(|kind| is_by_type || *kind == "ACK");
         let place = places.entry((right.direction(), right.is_arbitrary, kind)).or_insert(0);
         let mut open = pairs.iter_mut().enumerate().skip(if is_ordered { *place } else { 0 });
         let partner = open.find(|(_, pair)| {

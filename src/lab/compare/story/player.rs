@@ -426,8 +426,12 @@ impl Player<'_> {
             let earlier = replace(&mut view, player.servers.view()?);
             view.0.retain(|id, _| !ignored.contains(id));
             let messages = player.servers.messages();
-            let traffic =
-                Traffic { since_rest: &messages, since_step: messages.split_at(before).1 };
+            let traffic = Traffic {
+                since_rest: &messages,
+                since_step: messages.split_at(before).1,
+                rested: &player.rested,
+                started: player.current.started,
+            };
             // The servers are asked one after the other, so a single view may never have been true.
             let is_steady = view.to_string() == earlier.to_string();
             let is_at_rest = is_steady && view.is_at_rest(player.side.network.map(|_| traffic));

@@ -13,6 +13,8 @@ use crate::trace::{Message, Port};
 const ROUND_TRIPS: usize = 2;
 /// A learner that has broken off so many synchronisations in a row is taken to stay out.
 const ATTEMPTS: usize = 3;
+/// A voter that has repeated its vote so often is taken to get no better answer.
+const VOTES_MAX: usize = 6;
 
 /// All servers at one moment.
 #[derive(Debug, Clone, Default)]
@@ -36,6 +38,10 @@ pub(super) struct MemberView {
 pub(super) struct Traffic<'a> {
     pub since_rest: &'a [Message],
     pub since_step: &'a [Message],
+    /// The servers at the last rest.
+    pub rested: &'a View,
+    /// The server that was started last since then.
+    pub started: Option<u16>,
 }
 
 impl View {
@@ -96,7 +102,8 @@ impl View {
                 member.quorum.as_ref().is_some_and(|it| it.voting_members().keys().any(is_absent))
             });
             let waits = |it: &MemberView| it.has_no_leader() && (lacks_voter || !has_quorum(it));
-            return self.0.values().all(|it| it.state == State::Standalone || waits(it));
+            return self.0.values().all(|it| it.state == State::Standalone || waits(it))
+                && traffic.is_none_or(|traffic| self.has_exchanged_votes(traffic));
         };
         let mut others = self.0.iter().filter(|(id, _)| *id != leader);
         has_quorum(of_leader)
@@ -105,6 +112,8 @@ impl View {
                 (State::Follower | State::Observer, Some(traffic)) => {
                     is_idle(traffic.since_rest, *leader, *id)
                         && is_idle(traffic.since_step, *leader, *id)
+                        // Java answers pings while its commits wait for another thread.
+                        && member.zxid.min(of_leader.zxid) >= last_commit(traffic.since_rest, *id)
                 }
                 // Until the first transaction of an epoch, a leader shows a zxid that its learners lack.
                 (State::Follower | State::Observer, None) => {
@@ -117,9 +126,32 @@ impl View {
                 _ => false,
             })
     }
+
+    /// Whether the voters that have begun to look know each other's votes.
+    fn has_exchanged_votes(&self, traffic: Traffic<'_>) -> bool {
+        let was = |id: u16, is_so: fn(State) -> bool| traffic.rested.state(id).is_some_and(is_so);
+        let is_new = |id: u16| {
+            traffic.started == Some(id) || !was(id, |it| it.is_active() || it == State::Paused)
+        };
+        let voters = || self.0.iter().filter(|(_, it)| !it.awaits_voter);
+        let pairs = voters().flat_map(|one| voters().map(move |other| (one, other)));
+        let mut pairs = pairs.filter(|((one, of_one), (other, of_other))| {
+            one < other && of_one.asks(**other) && of_other.asks(**one)
+        });
+        pairs.all(|((one, _), (other, _))| {
+            let have_served = was(*one, State::serves) && was(*other, State::serves);
+            let is_due = have_served || is_new(*one) || is_new(*other);
+            !is_due || have_agreed(traffic.since_rest, [*one, *other])
+        })
+    }
 }
 
 impl MemberView {
+    /// Whether it sends its votes to this server.
+    fn asks(&self, id: u16) -> bool {
+        self.quorum.as_ref().is_some_and(|it| it.is_voter(ServerId(id.into())))
+    }
+
     fn has_no_leader(&self) -> bool {
         self.state == if self.may_be_read_only { State::ReadOnly } else { State::Looking }
     }
@@ -130,6 +162,24 @@ impl fmt::Display for View {
         let states = self.0.iter().map(|(id, member)| format!("{id} {}", member.state));
         f.write_str(&Vec::from_iter(states).join(", "))
     }
+}
+
+/// Whether the last votes of two servers to each other name the same candidate.
+fn have_agreed(messages: &[Message], pair: [u16; 2]) -> bool {
+    let is_between = |it: &&Message| pair.contains(&it.from) && pair.contains(&it.to);
+    let votes = messages.iter().rev().filter(is_between);
+    let mut votes = votes.filter(|it| it.content.has_text("state", "LOOKING"));
+    let Some(last) = votes.next() else { return false };
+    let answer = votes.clone().find(|it| it.from != last.from);
+    answer.is_some_and(|it| it.content.get("candidate") == last.content.get("candidate"))
+        || votes.take_while(|it| it.from == last.from).count() >= VOTES_MAX
+}
+
+/// The last commit on a learner's present connection.
+fn last_commit(messages: &[Message], learner: u16) -> Option<Zxid> {
+    let contents = messages.iter().rev().filter(|it| it.to == learner).map(|it| &it.content);
+    let mut contents = contents.take_while(|it| it.kind != "LEADERINFO");
+    contents.find(|it| it.kind.starts_with("COMMIT") || it.kind.starts_with("INFORM"))?.zxid()
 }
 
 fn stays_out(messages: &[Message], learner: u16) -> bool {
