@@ -217,8 +217,8 @@ fn add(
         left: mismatch.before,
         right: mismatch.after,
         deliberate: deliberate.to_owned(),
-        sequence: Vec::new(),
         replay: replay.clone(),
+        ..Difference::default()
     };
     let findings = found.unwrap_or_else(|error| {
         let what = "the comparison could not be made".into();

@@ -1,5 +1,6 @@
 //! `compare story`: plays text files on both sides.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -318,7 +319,8 @@ fn publish(args: &StoryArgs, mut report: Report, has_terminal: bool) -> Result<b
     }
     if has_terminal {
         // The later differences of a story mostly follow from its first.
-        report.differences.dedup_by(|later, first| later.name == first.name);
+        let mut shown = BTreeSet::new();
+        report.differences.retain(|it| it.failed || shown.insert(it.name.clone()));
         print(table(&report))?;
     }
     Ok(report.is_equal())

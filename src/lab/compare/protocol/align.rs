@@ -63,9 +63,23 @@ pub fn compare(left: &Recording, right: &Recording) -> Vec<Pairing> {
     deliberate::apply(&mut rights, right, &mut lefts, left.mode);
     mask(&mut lefts, left.has_bursts);
     mask(&mut rights, right.has_bursts);
-    steps()
-        .flat_map(|(number, (step, _))| align(number, step.has_writes_in_flight, &lefts, &rights))
-        .collect()
+    let pairs = steps().flat_map(|(number, (left, right))| {
+        match left.is_uncompared || right.is_uncompared {
+            true => apart(number, &lefts, &rights),
+            false => align(number, left.has_writes_in_flight, &lefts, &rights),
+        }
+    });
+    pairs.collect()
+}
+
+/// Each message without a partner, and none as a difference.
+fn apart(step: usize, lefts: &[Entry], rights: &[Entry]) -> Vec<Pairing> {
+    let of_step = |entries: &[Entry]| {
+        Vec::from_iter(entries.iter().filter(|entry| entry.step == step).cloned().map(Some))
+    };
+    let pair = |left, right| Pairing { step, left, right, varies: true };
+    let lefts = of_step(lefts).into_iter().map(|left| pair(left, None));
+    lefts.chain(of_step(rights).into_iter().map(|right| pair(None, right))).collect()
 }
 
 /// With `is_by_type`, only packets of the same type must keep their order.

@@ -32,6 +32,8 @@ pub struct Recording {
 pub struct RecordedStep {
     /// The steps of the story in it.
     pub titles: Vec<String>,
+    /// The place of the first of them in the story.
+    pub first_step: usize,
     pub messages: Vec<Message>,
     /// The leader at its end.
     pub leader: Option<u16>,
@@ -45,6 +47,8 @@ pub struct RecordedStep {
     pub depends_on_timing: bool,
     /// Whether timing decides how its proposals and commits interleave.
     pub has_writes_in_flight: bool,
+    /// Whether its messages are only drawn: it has failed, or timing has decided about its zxids.
+    pub is_uncompared: bool,
 }
 
 impl RecordedStep {

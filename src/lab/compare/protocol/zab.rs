@@ -23,6 +23,8 @@ pub struct Checked {
 pub struct Violation {
     /// The title of its step.
     pub step: String,
+    /// The place of that step in the story.
+    pub place: usize,
     pub what: String,
 }
 
@@ -42,6 +44,7 @@ pub fn check(recording: &Recording) -> Checked {
             let Message { from, to, content, .. } = message;
             checked.violations.extend(result.err().map(|why| Violation {
                 step: step.title(),
+                place: step.first_step,
                 what: format!("{from} -> {to} {} {:#x} {why}", content.kind, zxid.0),
             }));
         }

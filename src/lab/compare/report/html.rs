@@ -33,7 +33,7 @@ pub fn page(report: &Report, bench: Option<&Value>) -> String {
         out.push_str(&performance(bench));
     }
     out.push_str(
-        "<footer>Written by <code>zabkeeper compare report</code>. Masked before comparing: session ids \
+        "<footer>Written by <code>zabkeeper compare</code>. Masked before comparing: session ids \
          and passwords, wall times, the order of child lists; see docs/reference/compare.md.</footer>\n\
          </main>\n</body>\n</html>\n",
     );
@@ -126,10 +126,9 @@ fn rows(report: &Report) -> String {
 }
 
 fn one_row(row: &Row) -> String {
-    let about = match row.about.as_str() {
-        "" => String::new(),
-        about => format!("<small>{}</small>", escape(about)),
-    };
+    let left_out = row.not_compared.iter().map(|part| format!("Not compared: {part}."));
+    let remarks = [row.about.clone()].into_iter().chain(left_out).filter(|it| !it.is_empty());
+    let about = String::from_iter(remarks.map(|it| format!("<small>{}</small>", escape(&it))));
     let name = escape(&row.name);
     if !row.skipped.is_empty() {
         return format!(
@@ -152,9 +151,14 @@ fn one_row(row: &Row) -> String {
 }
 
 fn unexplained(report: &Report) -> String {
-    let found: Vec<&Difference> =
-        report.differences.iter().filter(|one| one.deliberate.is_empty()).collect();
-    let mut out = String::from("<h2 id=\"differences\">Unexplained differences</h2>\n");
+    let listed = report.differences.iter().filter(|one| one.deliberate.is_empty());
+    let (failed, found): (Vec<&Difference>, Vec<&Difference>) = listed.partition(|one| one.failed);
+    let mut out = String::new();
+    if !failed.is_empty() {
+        out += "<h2 id=\"failed\">Failed on both sides</h2>\n";
+        out.extend(failed.iter().map(|one| one_difference(report, one, true)));
+    }
+    out += "<h2 id=\"differences\">Unexplained differences</h2>\n";
     if report.unexplained() == 0 && found.is_empty() {
         out.push_str("<p class=\"soft\">None.</p>\n");
         return out;
@@ -217,6 +221,7 @@ fn one_deliberate(entry: &Deliberate) -> String {
 fn one_difference(report: &Report, difference: &Difference, is_open: bool) -> String {
     let open = if is_open { " open=\"open\"" } else { "" };
     let badge = match difference.deliberate.as_str() {
+        "" if difference.failed => "<span class=\"badge worse\">failed</span>".to_owned(),
         "" => "<span class=\"badge worse\">unexplained</span>".to_owned(),
         id => format!("<span class=\"badge purpose\">{}</span>", escape(id)),
     };

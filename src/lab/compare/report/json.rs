@@ -17,6 +17,7 @@ impl Report {
             fields.insert("version".into(), VERSION.into());
             fields.insert("operations".into(), self.operations().into());
             fields.insert("unexplained".into(), self.unexplained().into());
+            fields.insert("failed".into(), self.failed().into());
             fields.insert("on_purpose".into(), self.on_purpose().into());
             fields.insert("equal".into(), self.is_equal().into());
         }

@@ -55,6 +55,10 @@ pub struct Row {
     pub took_ms: u64,
     /// The number of packets that were checked against Zab.
     pub zab_checks: u64,
+    /// The number of a story's steps that have failed on both sides.
+    pub failed: u64,
+    /// What was not compared: each a kind, with its details in brackets.
+    pub not_compared: Vec<String>,
 }
 
 /// What both sides did in a step of a story.
@@ -66,8 +70,10 @@ pub struct StoryStep {
     pub step: String,
     pub left: String,
     pub right: String,
-    /// `same`, `timing` or `different`.
+    /// `same`, `timing`, `different`, `failed` on both sides, or `skipped`.
     pub verdict: String,
+    /// Whether the messages that begin with this step differ.
+    pub messages_differ: bool,
 }
 
 /// A difference between the two sides.
@@ -90,6 +96,8 @@ pub struct Difference {
     pub sequence: Vec<String>,
     /// A command line that repeats it.
     pub replay: String,
+    /// Whether it is no difference, but a step that has failed on both sides.
+    pub failed: bool,
 }
 
 impl Difference {
@@ -163,6 +171,11 @@ impl Report {
         self.rows.iter().map(|row| row.different).sum()
     }
 
+    /// The number of steps that have failed on both sides.
+    fn failed(&self) -> u64 {
+        self.rows.iter().map(|row| row.failed).sum()
+    }
+
     /// The number of equal answers.
     fn same(&self) -> u64 {
         self.rows.iter().map(|row| row.same).sum()
@@ -182,9 +195,9 @@ impl Report {
         (took_ms > 0).then(|| operations.saturating_mul(1000) / took_ms)
     }
 
-    /// Whether something was compared, and all differences are explained.
+    /// Whether something was compared, nothing has failed, and all differences are explained.
     pub fn is_equal(&self) -> bool {
-        self.unexplained() == 0 && self.operations() > 0
+        self.unexplained() == 0 && self.failed() == 0 && self.operations() > 0
     }
 
     /// Copies the list of deliberate differences, and counts their occurrences in `differences`.

@@ -34,6 +34,9 @@ struct DrawnPair {
     verdict: String,
     #[serde(rename = "periodic")]
     is_periodic: bool,
+    /// Whether only zabkeeper sends such a message.
+    #[serde(default, rename = "addition")]
+    is_addition: bool,
     /// Its place in the step on the right side. The list itself has the order of the left side.
     right_place: Option<u64>,
 }
@@ -58,6 +61,7 @@ impl Sequence {
                 right: label(pair.right.as_ref(), pair.left.as_ref()),
                 verdict: verdict.to_owned(),
                 is_periodic: message.content.is_periodic(),
+                is_addition: pair.left.iter().chain(&pair.right).any(|entry| entry.is_extra),
                 right_place: pair.right.as_ref().map(|entry| entry.place as u64),
             })
         };
@@ -119,8 +123,9 @@ impl DrawnPair {
             TIMING | DIFFERENT => class.to_owned(),
             _ => self.verdict.split(' ').map(link).collect(),
         };
+        let addition = if self.is_addition { " addition" } else { "" };
         format!(
-            "<tr class=\"{class}\">{}{}<td>{mark}</td></tr>\n",
+            "<tr class=\"{class}{addition}\">{}{}<td>{mark}</td></tr>\n",
             side(&self.left),
             side(&self.right)
         )
@@ -177,7 +182,8 @@ pub(super) fn section(sequences: &[Sequence], sides: [&str; 2]) -> String {
          member is a vertical line. Each side has its own order, so a message may stand in two \
          rows. Yellow rows differ on \
          purpose, red ones are unexplained, and grey ones depend on timing. Pings are drawn only if \
-         they differ.</p>\n",
+         they differ.</p>\n<input type=\"checkbox\" id=\"hide-additions\"/> \
+         <label for=\"hide-additions\">Hide the messages that only zabkeeper sends</label>\n",
     );
     let unfolded = sequences.iter().position(|it| it.count(DIFFERENT) > 0).unwrap_or(0);
     for (index, sequence) in sequences.iter().enumerate() {
@@ -217,6 +223,7 @@ mod tests {
             right: right.matches(letter).collect(),
             verdict: SAME.into(),
             is_periodic: false,
+            is_addition: false,
             right_place: right.find(letter).map(|place| place as u64),
         };
         let only_right = right.chars().filter(|letter| !left.contains(*letter));

@@ -4,13 +4,18 @@ use super::escape::escape;
 use super::sequence::{DIFFERENT, SAME, TIMING};
 use super::{Difference, Report, Row, Sequence, StoryStep};
 use crate::compare::protocol::deliberate::RULES;
-use crate::compare::protocol::{Entry, Verdict, zab};
-use crate::compare::story::{Comparison, Observation, Runs};
+use crate::compare::protocol::{Entry, Pairing, Verdict, zab};
+use crate::compare::story::{Comparison, Observation, Runs, StepVerdict};
 
+const FAILED: &str = "failed";
+const SKIPPED: &str = "skipped";
 /// Further differences of one kind are only counted and drawn.
 const LISTED_MAX: usize = 10;
 /// The page and the JSON have all lines.
 const TERMINAL_LINES_MAX: usize = 8;
+
+/// A difference, with the place of its step in the story.
+type Placed = (usize, Difference);
 
 impl Report {
     /// Completes `row`, and adds it. `replay` is the command that plays the story again.
@@ -22,16 +27,17 @@ impl Report {
             ..Difference::default()
         };
         let comparison = Comparison::of(first, repeats);
-        let kinds = [
-            check_zab(&mut row, first, repeats, &blank),
-            self.add_steps(&mut row, &comparison, &blank),
-            self.add_messages(&mut row, &comparison, first, &blank),
-        ];
-        for found in kinds {
-            row.different += found.len() as u64;
-            self.differences.extend(found.into_iter().take(LISTED_MAX));
-        }
+        let of_zab = check_zab(&mut row, first, repeats, &blank);
+        let of_messages = self.add_messages(&mut row, &comparison, first, &blank);
+        let of_steps = self.add_steps(&mut row, &comparison, &of_messages, &blank);
+        let (failures, of_steps) = of_steps.into_iter().partition(|(_, found)| found.failed);
+        let kinds: [Vec<Placed>; 4] = [of_zab, failures, of_steps, of_messages];
+        let mut found =
+            Vec::from_iter(kinds.into_iter().flat_map(|it| it.into_iter().take(LISTED_MAX)));
+        found.sort_by_key(|(place, _)| *place);
+        self.differences.extend(found.into_iter().map(|(_, difference)| difference));
         row.operations = row.same + row.deliberate + row.different;
+        row.not_compared = comparison.not_compared();
         self.rows.push(row);
     }
 
@@ -39,62 +45,85 @@ impl Report {
         &mut self,
         row: &mut Row,
         comparison: &Comparison<'_>,
+        of_messages: &[Placed],
         blank: &Difference,
-    ) -> Vec<Difference> {
+    ) -> Vec<Placed> {
         let text = |it: &Observation| [it.lines.as_slice(), &it.notes].concat().join("\n");
         let or_nothing = |text: String| if text.is_empty() { "nothing new".into() } else { text };
         let mut found = Vec::new();
-        for (left, right, verdict) in &comparison.steps {
+        for (place, (left, right, verdict)) in comparison.steps.iter().enumerate() {
             let verdict = match verdict {
-                Verdict::Same | Verdict::Deliberate => SAME,
-                Verdict::Timing => TIMING,
-                Verdict::Different => DIFFERENT,
+                StepVerdict::Same => SAME,
+                StepVerdict::Timing => TIMING,
+                StepVerdict::Different => DIFFERENT,
+                StepVerdict::Failed => FAILED,
+                StepVerdict::NotCompared => SKIPPED,
             };
             row.same += u64::from(verdict == SAME);
-            found.extend((verdict == DIFFERENT).then(|| Difference {
-                operation: right.title()
-                    + if left.has_failed && right.has_failed { " fails on both sides" } else { "" },
-                left: or_nothing(text(left)),
-                right: or_nothing(text(right)),
-                ..blank.clone()
-            }));
+            row.different += u64::from(verdict == DIFFERENT);
+            row.failed += u64::from(verdict == FAILED);
+            if matches!(verdict, DIFFERENT | FAILED) {
+                let difference = Difference {
+                    operation: right.title() + &self.who_fails(left, right),
+                    left: or_nothing(text(left)),
+                    right: or_nothing(text(right)),
+                    failed: verdict == FAILED,
+                    ..blank.clone()
+                };
+                found.push((place, difference));
+            }
             self.steps.push(StoryStep {
                 story: row.name.clone(),
                 step: right.title(),
                 left: text(left),
                 right: text(right),
                 verdict: verdict.to_owned(),
+                messages_differ: of_messages.iter().any(|(at, _)| *at == place),
             });
         }
         found
     }
 
+    fn who_fails(&self, left: &Observation, right: &Observation) -> String {
+        match (left.has_failed, right.has_failed) {
+            (true, true) => " fails on both sides".into(),
+            (true, false) => format!(" fails only on {}", self.left.name),
+            (false, true) => format!(" fails only on {}", self.right.name),
+            (false, false) => String::new(),
+        }
+    }
+
+    /// Returns the first difference of each step.
     fn add_messages(
         &mut self,
         row: &mut Row,
         comparison: &Comparison<'_>,
         runs: &Runs,
         blank: &Difference,
-    ) -> Vec<Difference> {
-        let steps = runs.right.recording.iter().flat_map(|recording| &recording.steps);
-        let titles = Vec::from_iter(steps.map(|step| step.title()));
+    ) -> Vec<Placed> {
+        let steps = Vec::from_iter(runs.right.recording.iter().flat_map(|it| &it.steps));
         let mut found = Vec::new();
-        for (number, title) in titles.iter().enumerate() {
+        for (number, step) in steps.iter().enumerate() {
+            let mut different = Vec::new();
             for pair in comparison.messages.iter().filter(|pair| pair.step == number) {
                 match pair.verdict() {
                     Verdict::Same => row.same += 1,
                     Verdict::Timing => {}
                     Verdict::Deliberate => row.deliberate += 1,
-                    Verdict::Different => found.push(Difference {
-                        operation: title.clone(),
-                        left: described(pair.left.as_ref(), pair.right.as_ref()),
-                        right: described(pair.right.as_ref(), pair.left.as_ref()),
-                        ..blank.clone()
-                    }),
+                    Verdict::Different => different.push(pair),
                 }
+            }
+            row.different += different.len() as u64;
+            if let Some([left, right]) = first_of(&different) {
+                let operation = format!("the messages of {}", step.title());
+                found.push((
+                    step.first_step,
+                    Difference { operation, left, right, ..blank.clone() },
+                ));
             }
         }
         if !comparison.messages.is_empty() {
+            let titles = Vec::from_iter(steps.iter().map(|step| step.title()));
             self.sequences.push(Sequence::of(&row.name, &titles, &comparison.messages));
         }
         found
@@ -107,7 +136,8 @@ impl Report {
         for step in self.steps.iter().filter(|step| step.story == row.name) {
             out += &format!("  {}\n", step.step);
             match step.verdict.as_str() {
-                SAME => out += &indented("", &step.left),
+                SAME | SKIPPED => out += &indented("", &step.right),
+                FAILED if step.left == step.right => out += &indented("", &step.left),
                 _ => {
                     out += &indented(&format!("{}: ", self.left.name), &step.left);
                     out += &indented(&format!("{}: ", self.right.name), &step.right);
@@ -118,6 +148,10 @@ impl Report {
                 DIFFERENT => break,
                 _ => {}
             }
+            if step.messages_differ {
+                out += "      (the messages differ here)\n";
+                break;
+            }
         }
         let sequence = self.sequences.last().filter(|_| row.deliberate > 0);
         if let Some(sequence) = sequence {
@@ -127,12 +161,15 @@ impl Report {
         if row.zab_checks > 0 {
             out += &format!("  {} packets were checked against Zab.\n", row.zab_checks);
         }
+        if !row.not_compared.is_empty() {
+            out += &format!("  Not compared: {}.\n", row.not_compared.join("; "));
+        }
         out + "\n"
     }
 }
 
 /// A violation counts in whichever run it happens.
-fn check_zab(row: &mut Row, first: &Runs, repeats: &[Runs], blank: &Difference) -> Vec<Difference> {
+fn check_zab(row: &mut Row, first: &Runs, repeats: &[Runs], blank: &Difference) -> Vec<Placed> {
     let mut found = Vec::new();
     for runs in [first].into_iter().chain(repeats) {
         for (run, is_left) in [(&runs.left, true), (&runs.right, false)] {
@@ -143,11 +180,26 @@ fn check_zab(row: &mut Row, first: &Runs, repeats: &[Runs], blank: &Difference) 
                 let mut difference = Difference { operation, ..blank.clone() };
                 *(if is_left { &mut difference.left } else { &mut difference.right }) =
                     violation.what;
-                found.push(difference);
+                found.push((violation.place, difference));
+                row.different += 1;
             }
         }
     }
     found
+}
+
+/// The first of a step's differences. A side that lacks its message shows what it has sent instead.
+fn first_of(different: &[&Pairing]) -> Option<[String; 2]> {
+    let first = different.first()?;
+    let message = &first.left.as_ref().or(first.right.as_ref())?.message;
+    let is_same_way = |it: &&Entry| {
+        (it.message.port, it.message.from, it.message.to)
+            == (message.port, message.from, message.to)
+    };
+    let lone = || different.iter().filter(|pair| pair.left.is_none() || pair.right.is_none());
+    let left = first.left.as_ref().or_else(|| lone().flat_map(|it| &it.left).find(is_same_way));
+    let right = first.right.as_ref().or_else(|| lone().flat_map(|it| &it.right).find(is_same_way));
+    Some([described(left, first.right.as_ref()), described(right, first.left.as_ref())])
 }
 
 fn described(entry: Option<&Entry>, other: Option<&Entry>) -> String {
@@ -174,12 +226,12 @@ pub(super) fn section(steps: &[StoryStep], [left, right]: [&str; 2]) -> String {
     }
     let mut out = String::from(
         "<h2 id=\"steps\">The stories, step by step</h2>\n<p class=\"soft\">The servers are listed \
-         whenever one has changed. Red steps differ or have failed. In grey ones the left side \
-         differs from itself.</p>\n",
+         whenever one has changed. Red steps differ or have failed. Grey ones are not \
+         compared: the left side differs from itself, or there is no tree to read.</p>\n",
     );
     for (index, story) in steps.chunk_by(|one, next| one.story == next.story).enumerate() {
         let Some(StoryStep { story: name, .. }) = story.first() else { continue };
-        let is_open = index == 0 || story.iter().any(|step| step.verdict == DIFFERENT);
+        let is_open = index == 0 || story.iter().any(is_red);
         out += &format!(
             "<details{}><summary><b>{}</b></summary><div class=\"sequence\"><table>\n\
              <thead><tr><th>Step</th><th>{}</th><th>{}</th></tr></thead>\n<tbody>\n",
@@ -192,8 +244,15 @@ pub(super) fn section(steps: &[StoryStep], [left, right]: [&str; 2]) -> String {
             let cells = [&step.step, &step.left, &step.right]
                 .map(|text| format!("<td class=\"mono\">{}</td>", escape(text)));
             out += &format!("<tr class=\"{}\">{}</tr>\n", escape(&step.verdict), cells.concat());
+            if step.messages_differ {
+                out += "<tr class=\"different\"><td></td><td colspan=\"2\">The messages differ.</td></tr>\n";
+            }
         }
         out += "</tbody></table></div></details>\n";
     }
     out
+}
+
+fn is_red(step: &StoryStep) -> bool {
+    step.messages_differ || matches!(step.verdict.as_str(), DIFFERENT | FAILED)
 }

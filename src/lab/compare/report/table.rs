@@ -1,5 +1,7 @@
 //! The table of a report for the terminal.
 
+use std::collections::BTreeMap;
+
 use super::Report;
 use crate::common::text::table::aligned;
 
@@ -53,8 +55,34 @@ pub fn table(report: &Report) -> String {
     out
 }
 
-/// The verdict in one sentence.
+/// The verdict in one line: what has failed, what differs, and what was not compared.
 pub(super) fn verdict(report: &Report) -> String {
+    let failed = match report.failed() {
+        0 => String::new(),
+        1 => "1 step has failed on both sides. ".to_owned(),
+        count => format!("{count} steps have failed on both sides. "),
+    };
+    let left_out = match not_compared(report).as_slice() {
+        [] => String::new(),
+        parts => format!(" Not compared: {}.", parts.join("; ")),
+    };
+    format!("{failed}{}{left_out}", differences(report))
+}
+
+/// Several stories have their details in their own places.
+fn not_compared(report: &Report) -> Vec<String> {
+    if let [only] = report.rows.as_slice() {
+        return only.not_compared.clone();
+    }
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for part in report.rows.iter().flat_map(|row| &row.not_compared) {
+        *counts.entry(part.split_once(" (").map_or(part.as_str(), |it| it.0)).or_default() += 1;
+    }
+    let stories = report.rows.len();
+    counts.iter().map(|(kind, count)| format!("{kind} (in {count} of {stories} stories)")).collect()
+}
+
+fn differences(report: &Report) -> String {
     let operations = report.operations();
     let purpose = match report.on_purpose() {
         0 => String::new(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::model::TREE_STEP;
 use super::outcome::{Observation, Run};
 use crate::compare::protocol::{Pairing, Verdict, compare};
 
@@ -12,12 +13,26 @@ pub struct Runs {
     pub right: Run,
 }
 
+/// What a step says about the two sides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StepVerdict {
+    Same,
+    /// The left side differs from itself there.
+    Timing,
+    Different,
+    /// On both sides, so the story is wrong about both.
+    Failed,
+    /// Neither side has shown anything.
+    NotCompared,
+}
+
 /// The first runs of both sides, judged with the help of later ones.
 #[derive(Debug)]
 pub struct Comparison<'a> {
-    /// As far as both sides have come. `Timing` means that the left side differs from itself there.
-    pub steps: Vec<(&'a Observation, &'a Observation, Verdict)>,
+    /// As far as both sides have come.
+    pub steps: Vec<(&'a Observation, &'a Observation, StepVerdict)>,
     pub messages: Vec<Pairing>,
+    first: &'a Runs,
 }
 
 impl<'a> Comparison<'a> {
@@ -27,15 +42,16 @@ impl<'a> Comparison<'a> {
             first.left.outcome.0.iter().zip(&first.right.outcome.0).enumerate()
         {
             let mut again = repeats.iter().filter_map(|runs| runs.left.outcome.0.get(index));
-            // Two sides that fail in the same way must not pass.
-            let verdict = if left.has_failed || right.has_failed {
-                Verdict::Different
+            let verdict = if left.has_failed && right.has_failed {
+                StepVerdict::Failed
+            } else if left.has_failed || right.has_failed {
+                StepVerdict::Different
             } else if left.lines == right.lines {
-                Verdict::Same
+                left.unread_tree().map_or(StepVerdict::Same, |_| StepVerdict::NotCompared)
             } else if again.any(|it| it.lines != left.lines && !it.has_failed) {
-                Verdict::Timing
+                StepVerdict::Timing
             } else {
-                Verdict::Different
+                StepVerdict::Different
             };
             steps.push((left, right, verdict));
         }
@@ -47,15 +63,49 @@ impl<'a> Comparison<'a> {
                 pair.varies |= varying.contains(&pair.step) || !repeated.contains(&pair.step);
             }
         }
-        Comparison { steps, messages }
+        Comparison { steps, messages, first }
     }
 
     /// Whether another run could show that a difference is a matter of timing.
     pub fn needs_repeat(&self) -> bool {
         let has_left_failed = self.steps.iter().any(|(left, ..)| left.has_failed);
-        let of_steps = self.steps.iter().map(|(.., verdict)| *verdict);
-        let mut verdicts = of_steps.chain(self.messages.iter().map(Pairing::verdict));
-        !has_left_failed && verdicts.any(|verdict| verdict == Verdict::Different)
+        let differs = self.steps.iter().any(|(.., verdict)| *verdict == StepVerdict::Different)
+            || self.messages.iter().any(|pair| pair.verdict() == Verdict::Different);
+        differs && !has_left_failed
+    }
+
+    /// What a verdict says nothing about: each a kind, with its details in brackets.
+    pub fn not_compared(&self) -> Vec<String> {
+        let with = |verdict| self.steps.iter().filter(move |it| it.2 == verdict).map(|it| it.1);
+        let place =
+            |it: &Observation| it.line.map_or(it.step.clone(), |line| format!("line {line}"));
+        let last = self.steps.last().map(|it| it.1).filter(|it| !it.step.starts_with(TREE_STEP));
+        let unread = with(StepVerdict::NotCompared).filter_map(Observation::unread_tree);
+        let dropping = self.steps.iter().map(|it| it.1).filter(|it| it.has_dropped_connection);
+        let kinds = [
+            (
+                "the later steps and the trees",
+                Vec::from_iter(last.map(|it| format!("after {}", place(it)))),
+            ),
+            ("trees", unread.map(|id| format!("server {id}")).collect()),
+            ("answers that depend on timing", with(StepVerdict::Timing).map(place).collect()),
+            ("whether connections outlive a change of roles", dropping.map(place).collect()),
+            ("messages", self.messages_not_compared().into_iter().collect()),
+        ];
+        let present = kinds.into_iter().filter(|(_, details)| !details.is_empty());
+        let text = |(kind, mut details): (&str, Vec<String>)| {
+            details.dedup();
+            format!("{kind} ({})", details.join(", "))
+        };
+        present.map(text).collect()
+    }
+
+    fn messages_not_compared(&self) -> Option<String> {
+        if self.first.left.recording.is_none() || self.first.right.recording.is_none() {
+            return Some("all".into());
+        }
+        let count = self.messages.iter().filter(|pair| pair.verdict() == Verdict::Timing).count();
+        (count > 0).then(|| format!("{count} that depend on timing"))
     }
 }
 

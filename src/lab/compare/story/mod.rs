@@ -17,7 +17,7 @@ mod setting;
 mod shell;
 mod shipped;
 
-pub use judge::{Comparison, Runs};
+pub use judge::{Comparison, Runs, StepVerdict};
 pub use model::Story;
 pub use outcome::{Observation, Outcome, Run};
 pub use parse::{StoryError, parse};

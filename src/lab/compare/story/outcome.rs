@@ -10,6 +10,8 @@ use super::model::{Story, TREE_STEP};
 use crate::compare::protocol::Recording;
 
 const PREFIX: &str = "  |";
+/// In place of a tree, before the server's state.
+pub(super) const NOT_READ: &str = "not read: ";
 /// Far more than a story gives within its limit of messages. A line may take 200 bytes in memory.
 const LINES_MAX: usize = 500_000;
 
@@ -38,6 +40,8 @@ pub struct Observation {
     pub notes: Vec<String>,
     /// Whether the step could not be carried out, or its expectation was not met.
     pub has_failed: bool,
+    /// Whether the story has dropped a connection that the server might have kept.
+    pub has_dropped_connection: bool,
 }
 
 impl Observation {
@@ -52,6 +56,12 @@ impl Observation {
     pub(super) fn fail(&mut self, why: &str) {
         self.has_failed = true;
         self.add(&format!("FAILED: {why}"));
+    }
+
+    /// The server's id, if this stands for a tree that was not read.
+    pub(super) fn unread_tree(&self) -> Option<&str> {
+        let id = self.step.strip_prefix(TREE_STEP)?.trim();
+        self.lines.first()?.starts_with(NOT_READ).then_some(id)
     }
 
     /// The step with the number of its line.

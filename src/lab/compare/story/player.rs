@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use super::clients::{Clients, InFlight};
 use super::model::{Action, Condition, State, Step, Story, TREE_STEP, Target};
-use super::outcome::{Observation, Outcome, Run};
+use super::outcome::{NOT_READ, Observation, Outcome, Run};
 use super::request::ClientCommand;
 use super::rest::{Traffic, View};
 use super::servers::{Servers, Side};
@@ -91,6 +91,9 @@ impl Player<'_> {
         for (number, step) in story.steps.iter().enumerate() {
             self.seen.step = step.text.clone();
             self.seen.line = Some(step.line);
+            if self.current.titles.is_empty() {
+                self.current.first_step = number;
+            }
             progress(number, &self.seen.title());
             let result = self.step(step, story.steps.split_at(number).1);
             for (id, server) in &mut self.servers.all {
@@ -101,7 +104,7 @@ impl Player<'_> {
             }
             if let Err(error) = &result {
                 self.seen.fail(&format!("{error:#}"));
-                self.current.depends_on_timing = true;
+                self.current.is_uncompared = true;
                 self.record(&View::default());
             }
             outcome.0.push(take(&mut self.seen));
@@ -471,7 +474,7 @@ impl Player<'_> {
                 Observation { step: format!("{TREE_STEP} {id}"), ..Observation::default() };
             let addr = self.servers.addr(*id).ok().filter(|_| server.state.serves());
             match addr.map(|addr| self.clients.tree(addr)) {
-                None => seen.add(&format!("not read: {}", server.state)),
+                None => seen.add(&format!("{NOT_READ}{}", server.state)),
                 Some(Err(error)) => seen.fail(&error.to_string()),
                 Some(Ok(tree)) => match *first_with.entry(tree.clone()).or_insert(id) {
                     first if first == id => seen.add(&tree),
