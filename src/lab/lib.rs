@@ -13,5 +13,5 @@ pub mod workload;
 
 use zabkeeper_base::{common, jute, metrics, proto};
 use zabkeeper_loadgen as loadgen;
-use zabkeeper_net::{client, status};
+use zabkeeper_net::{client, shell, status};
 use zabkeeper_store::{auth, persistence, tree};

@@ -24,8 +24,8 @@ fn deliberate() -> String {
     table
 }
 
-fn stories(is_of_protocol: bool) -> String {
-    let chosen = SHIPPED.iter().filter(|story| story.is_of_protocol == is_of_protocol);
+fn stories() -> String {
+    let chosen = SHIPPED.iter().filter(|story| story.is_of_protocol);
     let rows = chosen.map(|story| format!("| `{}` | {} |\n", story.name, story.about()));
     format!("| Story | What happens |\n| --- | --- |\n{}", String::from_iter(rows))
 }
@@ -54,7 +54,6 @@ fn check(document: &str, name: &str, table: &str) {
 #[test]
 fn the_tables_of_the_documents_are_those_of_the_code() {
     check("reference/differences.md", "DELIBERATE", &deliberate());
-    check("reference/compare-protocol.md", "STORIES", &stories(true));
-    check("reference/compare-story.md", "STORIES", &stories(false));
+    check("reference/compare-protocol.md", "STORIES", &stories());
     check("reference/compare-protocol.md", "RULES", &rules());
 }

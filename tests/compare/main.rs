@@ -23,3 +23,5 @@ mod servers;
 #[path = "../support/skip.rs"]
 mod skip;
 mod story;
+mod story_clients;
+mod story_verdicts;

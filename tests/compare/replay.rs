@@ -205,3 +205,15 @@ fn a_replay_without_the_recorded_znodes_does_not_pass() {
     assert_eq!(output.status.code(), Some(1));
     assert!(command.arg("--min-as-recorded=0").output().unwrap().status.success());
 }
+
+#[test]
+fn no_session_expires_in_a_replay_that_takes_longer_than_its_timeout() {
+    let script = "idle open 6000\naway open 6000\naway cut\nslow open 6000\nslow event 9000\n\
+                  idle xid=1 exists \"/\"\nback take away 6000\nback xid=1 exists \"/\"\n";
+    let answers = ["idle", "back"].map(|who| ((who.to_owned(), 1), vec![0])).into();
+    let recording = Replay { script: script.parse().unwrap(), answers, ..Replay::default() };
+    let servers = [(); 2].map(|()| Server::start(&zabkeeper(), &setup()).unwrap());
+    let replayed = replay(&recording, servers.each_ref());
+    assert_eq!(replayed.as_recorded, 2);
+    assert!(replayed.compared.differences.is_empty(), "{:#?}", replayed.compared.differences);
+}

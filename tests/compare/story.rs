@@ -20,10 +20,10 @@ use crate::servers::{java_of_the_port, last_release};
 const JAVA_TIMEOUT: &str = "--timeout 300";
 
 /// A directory with the file `my.story`.
-struct Folder(TempDir);
+pub struct Folder(TempDir);
 
 impl Folder {
-    fn with(story: &str) -> Folder {
+    pub fn with(story: &str) -> Folder {
         let folder = Folder(TempDir::with_prefix("a story ").unwrap());
         folder.write("my.story", story);
         fs::create_dir(folder.0.path().join("tmp")).unwrap();
@@ -39,7 +39,7 @@ impl Folder {
 
     /// Returns both outputs.
     #[track_caller]
-    fn run(&self, arguments: &str, code: i32) -> String {
+    pub fn run(&self, arguments: &str, code: i32) -> String {
         let output = self.command(arguments).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{text}");
@@ -48,7 +48,7 @@ impl Folder {
     }
 
     #[track_caller]
-    fn report(&self, arguments: &str, code: i32) -> Json {
+    pub fn report(&self, arguments: &str, code: i32) -> Json {
         self.run(&format!("{arguments} --json report"), code);
         self.read("report").parse().unwrap()
     }
@@ -57,11 +57,11 @@ impl Folder {
         fs::read_dir(self.0.path().join("tmp")).unwrap().count() == 0
     }
 
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.0.path().join(name)).unwrap()
     }
 
-    fn write(&self, name: &str, text: &str) {
+    pub fn write(&self, name: &str, text: &str) {
         fs::write(self.0.path().join(name), text).unwrap();
     }
 }
@@ -126,7 +126,20 @@ fn a_mistake_is_named_with_its_line_before_anything_starts() {
         ("cli 1 create a", "the path \"a\""),
         ("cli 1 create /a 'b", "a quote is not closed"),
         ("cli 1 create /a{1..1001}", "a range has 1 to 1000"),
-        ("cli 1 get -w /a", "expected cli ID get PATH"),
+        ("cli 1 get -x /a", "expected get [-s] [-w] PATH"),
+        ("cli 1 getdata /a", "cli has no command \"getdata\", but create, set,"),
+        ("cli 1 create /a two words", "words does not have the form scheme:id:perm"),
+        ("cli 1 create -c -e /a", "-c cannot be combined"),
+        ("cli 1 multi get /a", "expected multi COMMAND ; COMMAND"),
+        ("cli alice get /a", "there is no client \"alice\""),
+        ("cli alice connect 1 -timeout soon", "-timeout: "),
+        ("client drop 1", "expected the name of a client"),
+        ("client lose alice", "expected client drop|cut|expire|lose-reply|heal NAME"),
+        ("expect event 1 Created /a", "there is no event \"Created\", but NodeCreated,"),
+        ("wait no sent ACK", "only `expect` takes no"),
+        ("write 1 during expect leader 2", "nothing happens during expect"),
+        ("script 1 a create \"/a\" \"\" (31 world:anyone) 0", "a has no connection"),
+        ("script 1 a take b", "b has no connection"),
         ("partition 1/1,2", "a server is on two sides"),
         ("expect sent COMIT", "there is no message"),
         ("expect answer OK", "no step before this one has an answer"),
@@ -148,11 +161,19 @@ fn the_stories_of_the_manual_are_valid_and_include_a_shipped_one() {
     let page = include_str!("../../docs/reference/compare-story.md");
     let examples = page.split("```text\n").skip(1);
     let stories = examples.map(|it| parse("manual", it.split_once("```").unwrap().0).unwrap());
-    assert!(stories.count() >= 3);
+    assert!(stories.count() >= 5);
     let folder = Folder::with("");
     assert_eq!(folder.run("--list", 0).lines().count(), SHIPPED.len());
     let printed = folder.run("--print zxid-decides", 0);
     assert!(page.contains(&format!("```text\n{printed}```")));
+}
+
+/// 0.6.0 has written the record.
+#[test]
+fn a_story_and_a_record_of_an_earlier_release_still_agree() {
+    let folder = Folder::with(include_str!("stories/of-0.6.0.story"));
+    folder.write("my.outcome", include_str!("stories/of-0.6.0.outcome"));
+    assert_eq!(folder.report("my.story --recorded", 0)["rows"][0]["same"], 34);
 }
 
 #[test]
@@ -192,6 +213,7 @@ fn a_side_is_blamed_only_where_the_reference_agrees_with_itself() {
     let verdicts =
         Vec::from_iter(report["steps"].as_array().unwrap().iter().map(|it| &it["verdict"]));
     assert_eq!(verdicts, ["same", "timing", "different", "same"]);
+    assert_eq!(report["rows"][0]["not_compared"][0], "answers that depend on timing (line 3)");
 }
 
 #[test]
@@ -205,6 +227,7 @@ fn sides_that_fail_alike_do_not_pass_and_a_refused_start_is_reported() {
         report["differences"].as_array().unwrap().iter().map(|it| it["right"].to_string()),
     );
     assert_eq!(found.len(), 3, "{found:?}");
+    assert_eq!([&report["failed"], &report["unexplained"]], [3, 0]);
     for (found, expected) in found.iter().zip(["are 1 refused", "MISSPELT", "prints more than"]) {
         assert!(found.contains(expected), "{found}");
     }

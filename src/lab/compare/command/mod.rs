@@ -89,8 +89,11 @@ A story has one step a line; docs/reference/compare-story.md has all of them:
   cli 1 create /a one
   kill leader
   expect leader 3
-  cli 3 get /a
+  cli alice connect 3
+  cli alice get -w /a
   expect answer one
+  cli 1 delete /a
+  expect event alice NodeDeleted /a
 
 ";
 const SAME: &str = "all differences are deliberate";

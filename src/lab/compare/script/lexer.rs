@@ -1,5 +1,6 @@
 //! Splits a line of a script into tokens.
 
+use std::fmt;
 use std::str::FromStr;
 
 /// The error in a line.
@@ -16,6 +17,16 @@ pub(super) enum Token {
     Text(String),
     /// One of `( ) [ ] ; , & *`.
     Mark(char),
+}
+
+impl fmt::Display for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Token::Bare(word) => f.write_str(word),
+            Token::Text(text) => write!(f, "{text:?}"),
+            Token::Mark(mark) => write!(f, "{mark}"),
+        }
+    }
 }
 
 const MARKS: &str = "()[];,&*";
@@ -125,7 +136,7 @@ impl Tokens {
     pub(super) fn expected(&self, what: &str) -> SyntaxError {
         match self.peek() {
             None => SyntaxError(format!("{what} is missing")),
-            Some(token) => SyntaxError(format!("{what} in place of {token:?}")),
+            Some(token) => SyntaxError(format!("expected {what} in place of {token}")),
         }
     }
 

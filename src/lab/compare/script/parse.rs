@@ -44,7 +44,7 @@ impl FromStr for Step {
         let action = action(&mut rest)?;
         match rest.next() {
             None => Ok(Step { who, action }),
-            Some(token) => Err(SyntaxError(format!("more than a step: {token:?}"))),
+            Some(token) => Err(SyntaxError(format!("more than a step: {token}"))),
         }
     }
 }

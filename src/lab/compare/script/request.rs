@@ -98,7 +98,10 @@ macro_rules! request {
                     "closeSession" => Request::CloseSession,
                     "auth" => Request::Auth { scheme: rest.text()?, auth: Value::parse(rest)? },
                     "op" => Request::Any { op: any_op(rest)?, body: any_body(rest)? },
-                    _ => return Err(SyntaxError(format!("unknown verb {verb}"))),
+                    _ => {
+                        let verbs = [$($($java,)*)* OTHER_VERBS].join(", ");
+                        return Err(SyntaxError(format!("there is no verb {verb}, but {verbs}")));
+                    }
                 })
             }
 
@@ -176,6 +179,10 @@ impl Request {
             .unwrap_or_else(|| Request::Any { op, body: body.to_vec() })
     }
 }
+
+/// Those that the table of the operations lacks.
+const OTHER_VERBS: &str = "check, closeSession, auth, op, open, take, raw, receive, ends, event, cut, \
+                           reset, half, word, wait";
 
 /// Operations that `op` can name.
 const OP_CODES: &[OpCode] = &[

@@ -64,7 +64,8 @@ fn every_step_is_printed_as_it_was_read() {
 #[test]
 fn a_bad_line_is_named() {
     let error = "a ping\n\na jump".parse::<Script>().unwrap_err();
-    assert_eq!((error.line, &*error.why), (3, "unknown verb jump"));
+    assert_eq!(error.line, 3);
+    assert!(error.why.starts_with("there is no verb jump, but create, "), "{}", error.why);
     for line in ["a", "a create", "a delete \"/t\"", "a ping ping", "a multi [ping]", "a raw hex:0"]
     {
         assert!(line.parse::<Script>().is_err(), "{line}");

@@ -1,256 +1,205 @@
-//! The clients of a story: one session at each server for `cli`, and the reader of the final trees.
+//! The clients of `cli`, by their names. One without a name has its server's id for it.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::request::{ClientCommand, Operation};
-use crate::client::{ClientError, Reply, ZooKeeper, new_session_request};
-use crate::compare::launch::SUPER_TOKEN;
-use crate::compare::script::{acl_text, data_text};
-use crate::ensemble::tree;
-use crate::proto::messages::{
-    ConnectRequest, CreateRequest, CreateResponse, DeleteRequest, ExistsRequest,
-    GetAllChildrenNumberRequest, GetAllChildrenNumberResponse, GetChildrenRequest,
-    GetChildrenResponse, GetDataRequest, GetDataResponse, SetDataRequest, SyncRequest,
-};
-use crate::proto::{Acl, Code, OpCode, Stat};
+use anyhow::{Context, Result, ensure};
 
-/// These clients send no pings, and their sessions must outlast the story.
-const SESSION_TIMEOUT_MS: i32 = 3_600_000;
-const OK: &str = "OK";
-const SHOWN_DATA_BYTES_MAX: usize = 100;
+use super::answer::summary;
+use super::client::Client;
+use super::event::EventPattern;
+use super::model::State;
+use super::request::{Call, ClientCommand};
+use super::servers::Servers;
+use crate::ensemble::ClientFault;
 
-type Result<T> = std::result::Result<T, ClientError>;
+const EVENTS_SHOWN_MAX: usize = 10;
 
-/// Of all errors, only a missed deadline is not an answer.
 pub(super) struct Clients {
-    sessions: BTreeMap<u16, ZooKeeper>,
+    all: BTreeMap<String, Client>,
+    in_flight: Vec<InFlight>,
     timeout: Duration,
 }
 
 /// Requests whose answers have not been read.
 pub(super) struct InFlight {
-    pub server: u16,
-    operation: Operation,
-    /// `None` for a request that could not be sent.
-    xids: Vec<Option<i32>>,
+    pub client: String,
+    /// `None` if the client had no connection.
+    pub server: Option<u16>,
+    /// The text of their step.
+    step: String,
+    /// Each with its xid, if it could be sent.
+    calls: Vec<(Call, Option<i32>)>,
+}
+
+/// Why a client has no connection.
+pub(super) enum Unconnected {
+    /// That is the server's answer.
+    Refused(String),
+    /// No server was asked.
+    NotTried(String),
 }
 
 impl Clients {
     pub(super) fn new(timeout: Duration) -> Clients {
-        Clients { sessions: BTreeMap::new(), timeout }
+        Clients { all: BTreeMap::new(), in_flight: Vec::new(), timeout }
     }
 
-    /// Drops the connection to a server. Its session stays open, as that of a crashed client does.
-    pub(super) fn disconnect(&mut self, server: u16) {
-        self.sessions.remove(&server);
+    pub(super) fn get(&mut self, name: &str) -> &mut Client {
+        let id = name.parse::<u16>().ok();
+        let new = || Client::new(id.into_iter().collect(), id.is_none(), self.timeout);
+        self.all.entry(name.to_owned()).or_insert_with(new)
     }
 
-    /// Opens a session unless there is one. If the server refuses, the next command reports that.
-    pub(super) fn connect(&mut self, server: u16, addr: SocketAddr) -> Result<()> {
-        if !self.sessions.contains_key(&server) {
-            match open(addr, self.timeout) {
-                Err(ClientError::Timeout) => return Err(ClientError::Timeout),
-                opened => self.sessions.extend(opened.map(|zk| (server, zk))),
+    /// Connects a client unless it has a connection. Servers with a role come first.
+    pub(super) fn connect(
+        &mut self,
+        name: &str,
+        servers: &Servers<'_>,
+    ) -> Result<Option<Unconnected>> {
+        let has_unanswered = self.in_flight.iter().any(|sent| sent.client == name);
+        let client = self.get(name);
+        let not_tried = |why: String| Ok(Some(Unconnected::NotTried(why)));
+        match client.server() {
+            Some(id) if servers.state(id).is_active() || servers.state(id) == State::Paused => {
+                return Ok(None);
+            }
+            Some(id) => return not_tried(format!("server {id} is {}", servers.state(id))),
+            None if client.is_cut => return not_tried(format!("{name} is cut off")),
+            None if client.has_expired => return not_tried("the session has expired".into()),
+            None if has_unanswered => return not_tried("the client has no connection".into()),
+            None => {}
+        }
+        let mut ids = client.servers.clone();
+        ids.sort_by_key(|id| !servers.state(*id).serves());
+        let states = ids.iter().map(|id| format!("server {id} is {}", servers.state(*id)));
+        let states = Vec::from_iter(states).join(", ");
+        ids.retain(|id| servers.state(*id).is_active());
+        for id in &ids {
+            client.connect(*id, servers.addr(*id)?).context("the new connection")?;
+            if client.server().is_some() || client.has_expired {
+                return Ok(None);
+            }
+        }
+        let hint = match ids.iter().any(|id| servers.state(*id) == State::ReadOnly) {
+            true => "; a read-only server opens only local sessions (localSessionsEnabled=true)",
+            false => "",
+        };
+        match ids.is_empty() {
+            true => not_tried(states),
+            false => Ok(Some(Unconnected::Refused(format!("{states}{hint}")))),
+        }
+    }
+
+    /// Sends all requests at once.
+    pub(super) fn send(&mut self, name: &str, command: &ClientCommand, step: &str) -> Result<()> {
+        let client = self.get(name);
+        let mut calls = Vec::new();
+        for call in command.calls()?.unwrap_or_default() {
+            let xid = client.send(&call)?;
+            calls.push((call, xid));
+        }
+        let server = client.server();
+        self.in_flight.push(InFlight { client: name.into(), server, step: step.into(), calls });
+        Ok(())
+    }
+
+    /// Reads the chosen answers. Returns each with the text of its step.
+    pub(super) fn collect(
+        &mut self,
+        is_chosen: impl Fn(&InFlight) -> bool,
+    ) -> Result<Vec<(String, String)>> {
+        let mut collected = Vec::new();
+        for sent in Vec::from_iter(self.in_flight.extract_if(.., |sent| is_chosen(sent))) {
+            let client = self.get(&sent.client);
+            let answers = sent.calls.iter().map(|(call, xid)| client.receive(call, *xid));
+            let answers = answers.collect::<Result<_, _>>().with_context(|| sent.step.clone())?;
+            collected.push((sent.step, summary(answers)));
+        }
+        Ok(collected)
+    }
+
+    /// Drops the connections to a server. Returns whether there was one.
+    pub(super) fn disconnect(&mut self, server: u16) -> bool {
+        let connected = self.all.values_mut().filter(|client| client.server() == Some(server));
+        connected.map(Client::disconnect).count() > 0
+    }
+
+    /// Lets each client read the events that its server has sent, and notice a closed connection.
+    pub(super) fn read_events(&mut self, servers: &Servers<'_>) -> Result<()> {
+        for (name, client) in self.all.iter_mut().filter(|(_, client)| client.is_lasting()) {
+            let is_busy = self.in_flight.iter().any(|sent| sent.client == *name);
+            if !is_busy && client.server().is_some_and(|id| servers.state(id).is_active()) {
+                client.read_events().with_context(|| format!("the events of {name}"))?;
             }
         }
         Ok(())
     }
 
-    /// Waits for each answer before the next request.
-    pub(super) fn run(&mut self, server: u16, command: &ClientCommand) -> Result<String> {
-        let deadline = Instant::now() + self.timeout;
-        let done = match command {
-            ClientCommand::Send(operation, paths) => {
-                let mut answers = Vec::new();
-                for path in paths.all() {
-                    check(deadline)?;
-                    let xid = self.session(server).and_then(|zk| send(zk, operation, path)).ok();
-                    answers.push(self.receive(server, operation, xid)?);
-                }
-                return Ok(summary(answers));
-            }
-            ClientCommand::DeleteAll(root) => self.session(server).and_then(|zk| {
-                let paths = tree::paths(zk, root, deadline)?;
-                paths
-                    .iter()
-                    .rev()
-                    .try_for_each(|path| check(deadline).and_then(|()| zk.delete(path, -1)))
-            }),
-            ClientCommand::Connect => self.session(server).map(drop),
-            ClientCommand::Close => {
-                self.sessions.remove(&server).map_or(Err(ClientError::Closed), ZooKeeper::close)
-            }
+    /// Lets the clients that have lost their connections return. Returns whether one has tried.
+    pub(super) fn reconnect(&mut self, servers: &Servers<'_>) -> Result<bool> {
+        let can_return = |client: &Client| {
+            let has_server = client.servers.iter().any(|id| servers.state(*id).serves());
+            client.is_lasting() && client.server().is_none() && !client.is_cut && has_server
         };
-        self.answer(server, done.map(|()| OK.into()))
+        let returning = self.all.iter().filter(|(_, client)| can_return(client));
+        let names = Vec::from_iter(returning.map(|(name, _)| name.clone()));
+        for name in &names {
+            self.connect(name, servers)?;
+        }
+        Ok(!names.is_empty())
     }
 
-    /// Sends all requests at once.
-    pub(super) fn send(
+    /// A line for each event since the last call.
+    pub(super) fn new_events(&mut self) -> Vec<String> {
+        let of_client = |(name, client): (&String, &mut Client)| {
+            Vec::from_iter(client.new_events().iter().map(|event| format!("event {name} {event}")))
+        };
+        self.all.iter_mut().flat_map(of_client).collect()
+    }
+
+    /// Takes the oldest event that fits. Returns whether there was one, and what the client has.
+    pub(super) fn find_event(&mut self, name: &str, pattern: &EventPattern) -> (bool, String) {
+        let client = self.get(name);
+        if let Some(event) = client.take_event(pattern) {
+            return (true, format!("{name} has the event {event}"));
+        }
+        let others = client.events().iter().take(EVENTS_SHOWN_MAX).map(ToString::to_string);
+        match Vec::from_iter(others).as_slice() {
+            [] => (false, format!("{name} has no event")),
+            others => (false, format!("{name} has no such event, but {}", others.join(", "))),
+        }
+    }
+
+    /// The client notices a fault at once, so that its events do not depend on timing.
+    pub(super) fn cause(
         &mut self,
-        server: u16,
-        operation: &Operation,
-        paths: Vec<String>,
-    ) -> Result<InFlight> {
-        let mut xids = Vec::new();
-        for path in paths {
-            match self.session(server).and_then(|zk| send(zk, operation, path)) {
-                Err(ClientError::Timeout) => return Err(ClientError::Timeout),
-                sent => xids.push(sent.ok()),
+        fault: ClientFault,
+        name: &str,
+        servers: &Servers<'_>,
+    ) -> Result<()> {
+        let client = self.get(name);
+        let session = client.session_id.filter(|_| client.is_lasting());
+        let session = session.with_context(|| format!("{name} has no session"))?;
+        ensure!(
+            fault != ClientFault::Drop || client.server().is_some(),
+            "{name} has no connection"
+        );
+        servers.ensemble.client_fault(session, fault)?;
+        match fault {
+            ClientFault::Drop | ClientFault::Expire => client.disconnect(),
+            ClientFault::Cut => {
+                client.is_cut = true;
+                client.disconnect();
             }
+            ClientFault::Heal => client.is_cut = false,
+            ClientFault::LoseReply => {}
         }
-        Ok(InFlight { server, operation: operation.clone(), xids })
+        Ok(())
     }
 
-    pub(super) fn collect(&mut self, sent: &InFlight) -> Result<String> {
-        let answers = sent.xids.iter().map(|xid| self.receive(sent.server, &sent.operation, *xid));
-        answers.collect::<Result<_>>().map(summary)
+    /// After the relay has ended all faults.
+    pub(super) fn heal(&mut self) {
+        self.all.values_mut().for_each(|client| client.is_cut = false);
     }
-
-    /// A line for each znode. Zxids and times are left out, because they differ between runs.
-    pub(super) fn tree(&self, addr: SocketAddr) -> Result<String> {
-        let deadline = Instant::now() + self.timeout;
-        let mut zk = self.open_as_super(addr)?;
-        let mut lines = Vec::new();
-        for path in tree::paths(&mut zk, "/", deadline)? {
-            check(deadline)?;
-            if ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"].contains(&path.as_str()) {
-                continue;
-            }
-            let (data, stat) = zk.get(&path, false)?;
-            let data = match data.as_deref().filter(|bytes| bytes.len() > SHOWN_DATA_BYTES_MAX) {
-                Some(bytes) => {
-                    format!("({} bytes, CRC {:08x})", bytes.len(), crc32fast::hash(bytes))
-                }
-                None => data_text(&data),
-            };
-            let mut line = format!("{path} {data} version={}", stat.version);
-            if stat.ephemeral_owner != 0 {
-                line += " ephemeral";
-            }
-            let (acl, _) = zk.acl(&path)?;
-            if acl != Acl::open_unsafe() {
-                line += &format!(" {}", acl_text(&acl));
-            }
-            lines.push(line);
-        }
-        Ok(lines.join("\n"))
-    }
-
-    pub(super) fn open_as_super(&self, addr: SocketAddr) -> Result<ZooKeeper> {
-        let mut zk = open(addr, self.timeout)?;
-        zk.auth("digest", SUPER_TOKEN.as_bytes())?;
-        Ok(zk)
-    }
-
-    fn session(&mut self, server: u16) -> Result<&mut ZooKeeper> {
-        self.sessions.get_mut(&server).ok_or(ClientError::Closed)
-    }
-
-    fn receive(&mut self, server: u16, operation: &Operation, xid: Option<i32>) -> Result<String> {
-        let reply = self.session(server).and_then(|zk| zk.receive(xid.ok_or(ClientError::Closed)?));
-        self.answer(server, reply.and_then(|reply| shown(operation, &reply)))
-    }
-
-    fn answer(&mut self, server: u16, result: Result<String>) -> Result<String> {
-        match result {
-            Err(ClientError::Code(code)) => Ok(code.name().into()),
-            Err(ClientError::Closed | ClientError::Io(_)) => {
-                self.disconnect(server);
-                Ok(Code::ConnectionLoss.name().into())
-            }
-            other => other,
-        }
-    }
-}
-
-fn open(addr: SocketAddr, timeout: Duration) -> Result<ZooKeeper> {
-    let request =
-        ConnectRequest { read_only: Some(true), ..new_session_request(SESSION_TIMEOUT_MS) };
-    ZooKeeper::connect_with(addr, &request, timeout)
-}
-
-fn check(deadline: Instant) -> Result<()> {
-    if Instant::now() > deadline { Err(ClientError::Timeout) } else { Ok(()) }
-}
-
-fn send(zk: &mut ZooKeeper, operation: &Operation, path: String) -> Result<i32> {
-    let watch = false;
-    match operation {
-        Operation::Create { data, flags } => {
-            let data = data.as_ref().map(|data| data.as_bytes().into());
-            zk.send(
-                OpCode::Create,
-                &CreateRequest { path: path.into(), data, acl: Acl::open_unsafe(), flags: *flags },
-            )
-        }
-        Operation::Set { data, version } => {
-            let data = Some(data.as_bytes().into());
-            zk.send(OpCode::SetData, &SetDataRequest { path: path.into(), data, version: *version })
-        }
-        Operation::Delete { version } => {
-            zk.send(OpCode::Delete, &DeleteRequest { path: path.into(), version: *version })
-        }
-        Operation::Get | Operation::Config => {
-            zk.send(OpCode::GetData, &GetDataRequest { path, watch })
-        }
-        Operation::List => zk.send(OpCode::GetChildren, &GetChildrenRequest { path, watch }),
-        Operation::Stat => zk.send(OpCode::Exists, &ExistsRequest { path, watch }),
-        Operation::Sync => zk.send(OpCode::Sync, &SyncRequest { path: Some(path) }),
-        Operation::Count => {
-            zk.send(OpCode::GetAllChildrenNumber, &GetAllChildrenNumberRequest { path })
-        }
-    }
-}
-
-fn shown(operation: &Operation, reply: &Reply) -> Result<String> {
-    ClientError::check(reply.header.err)?;
-    let data = || -> Result<String> {
-        let data = reply.decode::<GetDataResponse>()?.data;
-        Ok(data.map_or("null".into(), |data| String::from_utf8_lossy(&data).into_owned()))
-    };
-    Ok(match operation {
-        Operation::Create { .. } => format!("Created {}", reply.decode::<CreateResponse>()?.path),
-        Operation::Set { .. } | Operation::Delete { .. } | Operation::Sync => OK.into(),
-        Operation::Get => data()?,
-        Operation::Config => roles_in(&data()?),
-        Operation::List => {
-            let mut children = reply.decode::<GetChildrenResponse>()?.children;
-            children.sort();
-            format!("[{}]", children.join(", "))
-        }
-        Operation::Stat => {
-            let Stat { version, cversion, aversion, data_length, num_children, .. } =
-                reply.decode()?;
-            format!(
-                "dataVersion={version} cversion={cversion} aclVersion={aversion} \
-                 dataLength={data_length} numChildren={num_children}"
-            )
-        }
-        Operation::Count => {
-            reply.decode::<GetAllChildrenNumberResponse>()?.total_number.to_string()
-        }
-    })
-}
-
-/// The members of a configuration without their ports, which differ between runs.
-fn roles_in(config: &str) -> String {
-    let role = |line: &str| {
-        let (id, address) = line.strip_prefix("server.")?.split_once('=')?;
-        Some(format!("{id} {}", if address.contains(":observer") { "observer" } else { "voter" }))
-    };
-    Vec::from_iter(config.lines().filter_map(role)).join(", ")
-}
-
-/// The answers to a range, as in `19 OK, 1 NODEEXISTS`.
-fn summary(answers: Vec<String>) -> String {
-    if let [only] = answers.as_slice() {
-        return only.clone();
-    }
-    let answers =
-        Vec::from_iter(answers.iter().map(|it| if it.starts_with("Created /") { OK } else { it }));
-    let runs = answers.chunk_by(|one, next| one == next);
-    Vec::from_iter(runs.filter_map(|run| Some(format!("{} {}", run.len(), run.first()?))))
-        .join(", ")
 }

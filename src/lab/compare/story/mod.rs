@@ -2,9 +2,13 @@
 //! their language.
 //!
 //! `parse` turns a file into the steps of `model`. `player` carries them out on one side, with its
-//! `servers` and `clients`, and `rest` tells it when a step is over. `judge` compares the runs.
+//! `servers`, `clients` and `scripts`, and `rest` tells it when a step is over. `judge` compares the runs.
 
+mod answer;
+mod client;
 mod clients;
+mod connection;
+mod event;
 mod judge;
 mod model;
 mod outcome;
@@ -12,10 +16,13 @@ mod parse;
 mod player;
 mod request;
 mod rest;
+mod scripts;
 mod servers;
 mod setting;
 mod shell;
 mod shipped;
+mod trees;
+mod writer;
 
 pub use judge::{Comparison, Runs, StepVerdict};
 pub use model::Story;

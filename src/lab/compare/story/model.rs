@@ -2,9 +2,11 @@
 
 use std::fmt;
 
+use super::event::EventPattern;
 use super::request::ClientCommand;
 use super::setting::Setting;
 use crate::compare::script;
+use crate::ensemble::ClientFault;
 use crate::trace::Message;
 
 /// What happens to an ensemble.
@@ -40,6 +42,8 @@ pub(super) enum Action {
     Resume(Target),
     /// Those that are not named form one more side, so no side at all heals.
     Partition(Vec<Target>),
+    /// Cuts the link between two servers.
+    Cut(Target, Target),
     /// Starts a server that is no member yet.
     Join(u16, Option<Program>),
     /// Makes servers members, or changes their role.
@@ -48,7 +52,17 @@ pub(super) enum Action {
         is_observer: bool,
     },
     Remove(Vec<u16>),
-    Cli(Target, ClientCommand),
+    Cli(Who, ClientCommand),
+    /// Opens the session of a named client, or moves it.
+    Connect {
+        name: String,
+        servers: Target,
+        timeout_ms: Option<i32>,
+    },
+    Fault(ClientFault, String),
+    /// A client writes at these servers from now on.
+    BeginWrites(Target),
+    EndWrites,
     Script(Target, script::Step),
     Shell(Target, String),
     Expect(Condition),
@@ -68,6 +82,14 @@ pub(super) enum Target {
     Stopped,
 }
 
+/// A client of `cli`.
+#[derive(Debug, Clone)]
+pub(super) enum Who {
+    /// The one without a name at this server.
+    At(Target),
+    Named(String),
+}
+
 /// What a server runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Program {
@@ -84,6 +106,10 @@ pub(super) enum Condition {
     Sent(Pattern),
     /// The server's transaction logs have this text.
     Logged(Target, String),
+    Event(Who, EventPattern),
+    /// The servers no longer have the session of this client.
+    Expired(String),
+    Not(Box<Condition>),
 }
 
 /// A type of message, with some of its fields.
@@ -121,13 +147,10 @@ pub(super) const TREE_STEP: &str = "the tree of server";
 impl Story {
     /// The line of its first step that only the relay can carry out.
     pub fn line_that_needs_relay(&self) -> Option<usize> {
-        self.first_line(|action| {
-            matches!(
-                action,
-                Action::Partition(_)
-                    | Action::Expect(Condition::Sent(_))
-                    | Action::Wait(Some(Condition::Sent(_)))
-            )
+        self.first_line(|action| match action {
+            Action::Partition(sides) => !sides.is_empty(),
+            Action::Cut(..) => true,
+            _ => matches!(action.condition(), Some(Condition::Sent(_))),
         })
     }
 
@@ -180,12 +203,28 @@ impl Story {
         self.first_line(is_it).is_some()
     }
 
-    fn first_line(&self, is_it: impl Fn(&Action) -> bool) -> Option<usize> {
+    pub(super) fn first_line(&self, is_it: impl Fn(&Action) -> bool) -> Option<usize> {
         self.steps.iter().find(|step| is_it(&step.action)).map(|step| step.line)
     }
 }
 
 impl Action {
+    /// The condition of `expect` or `wait`, without its negation.
+    pub(super) fn condition(&self) -> Option<&Condition> {
+        match self {
+            Action::Expect(Condition::Not(condition)) => Some(condition),
+            Action::Expect(condition) | Action::Wait(Some(condition)) => Some(condition),
+            _ => None,
+        }
+    }
+
+    pub(super) fn has_answer(&self) -> bool {
+        matches!(
+            self,
+            Action::Cli(..) | Action::Connect { .. } | Action::Script(..) | Action::Shell(..)
+        )
+    }
+
     /// Whether the running servers notice nothing of it.
     pub(super) fn is_passive(&self) -> bool {
         matches!(self, Action::Conf(..) | Action::Expect(_))

@@ -1,21 +1,26 @@
 //! Reads a story, and finds its mistakes before any server starts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::ValueEnum;
 
-use super::model::{Action, Condition, ID_MAX, Pattern, Program, State, Step, Story, Target};
+use super::event::EventPattern;
+use super::model::{Action, Condition, ID_MAX, Pattern, Program, State, Step, Story, Target, Who};
 use super::request::ClientCommand;
 use super::setting::Setting;
+use crate::common::text::duration::{HOUR, MILLISECOND, parse_in};
 use crate::compare::script;
+use crate::ensemble::ClientFault;
+use crate::ensemble::relay::MESSAGES_MAX;
 use crate::trace;
 
 const STEPS_MAX: usize = 1000;
 const LINE_BYTES_MAX: usize = 4096;
 const EVENT_WAIT_MAX: Duration = Duration::from_secs(60);
 
-const USAGES: [&str; 19] = [
+const USAGES: [&str; 22] = [
     "servers COUNT",
     "observers COUNT",
     "conf [IDS] KEY=VALUE...",
@@ -26,16 +31,20 @@ const USAGES: [&str; 19] = [
     "pause IDS",
     "resume IDS",
     "partition IDS[/IDS]...",
+    "cut ID ID",
     "heal",
     "add ID [voter|observer] [--java|--ours]",
     "remove IDS",
     "role IDS voter|observer",
-    "cli ID COMMAND",
+    "cli ID|NAME COMMAND",
+    "client drop|cut|expire|lose-reply|heal NAME",
+    "write IDS during STEP",
     "script ID SESSION ACTION",
     "sh IDS COMMAND",
-    "expect CONDITION",
+    "expect [no] CONDITION",
     "wait [CONDITION]",
 ];
+const CONNECT_USAGE: &str = "expected cli NAME connect [IDS] [-timeout MS]";
 
 /// A mistake in a story.
 #[derive(Debug, thiserror::Error)]
@@ -63,6 +72,12 @@ pub fn parse(name: &str, text: &str) -> Result<Story, StoryError> {
     if parser.started.is_empty() {
         return Err(error(parser.line, "the story ends without a `start`".into()));
     }
+    let denies_message = |action: &Action| matches!(action, Action::Expect(Condition::Not(it)) if matches!(**it, Condition::Sent(_)));
+    if let Some(line) =
+        parser.story.first_line(denies_message).filter(|_| parser.story.is_standalone())
+    {
+        return Err(error(line, "a standalone server never sends a message".into()));
+    }
     if !parser.is_at_rest() {
         parser.awaits_rest = true;
         parser.push("wait".into(), Action::Wait(None));
@@ -75,6 +90,12 @@ struct Parser {
     story: Story,
     members: BTreeSet<u16>,
     started: BTreeSet<u16>,
+    /// The named clients, each with whether it has a session now.
+    clients: BTreeMap<String, bool>,
+    /// The connections that `script` has opened.
+    connections: BTreeSet<String>,
+    /// The least number of messages so far.
+    messages: usize,
     line: usize,
     awaits_rest: bool,
 }
@@ -93,9 +114,10 @@ impl Parser {
         let (verb, rest) = first_word(without_mark.unwrap_or(line));
         let verb = verb.to_ascii_lowercase();
         let never_waits = matches!(verb.as_str(), "servers" | "observers" | "conf" | "expect");
-        let must_wait = matches!(verb.as_str(), "restart" | "add" | "remove");
+        let must_wait = matches!(verb.as_str(), "restart" | "add" | "remove" | "write");
         ensure!(self.awaits_rest || !(never_waits || must_wait), "{verb} takes no &");
         let action = match verb.as_str() {
+            "write" => return self.write_during(rest),
             "sh" | "script" => Some(self.verbatim(&verb, rest)?),
             _ => {
                 let words = shlex::split(rest).context("a quote is not closed")?;
@@ -115,6 +137,23 @@ impl Parser {
         self.story.steps.push(Step { line: self.line, text, action, awaits_rest });
     }
 
+    /// Reads `IDS during STEP`.
+    fn write_during(&mut self, text: &str) -> Result<()> {
+        let (servers, rest) = first_word(text);
+        let (during, step) = first_word(rest);
+        ensure!(during.eq_ignore_ascii_case("during") && !step.is_empty(), usage("write"));
+        let verb = first_word(step).0.to_ascii_lowercase();
+        let is_passive = ["servers", "observers", "conf", "expect", "write"].contains(&&*verb);
+        ensure!(!is_passive, "nothing happens during {verb}");
+        ensure!(self.is_at_rest(), "the step before this one has &: add a `wait`");
+        let target = self.started(&[servers])?;
+        self.push(format!("begin to write at {servers}"), Action::BeginWrites(target));
+        self.read(step)?;
+        self.awaits_rest = true;
+        self.push("end the writes".into(), Action::EndWrites);
+        Ok(())
+    }
+
     /// The steps whose end has another language.
     fn verbatim(&mut self, verb: &str, rest: &str) -> Result<Action> {
         let (servers, command) = first_word(rest);
@@ -124,6 +163,7 @@ impl Parser {
             return Ok(Action::Shell(self.target(&[servers])?, command.into()));
         }
         let step: script::Step = command.parse().with_context(|| usage(verb))?;
+        self.note_connection(&step)?;
         match step.action {
             script::Action::Wait(_) => bail!("a story waits for a condition, not for a time"),
             script::Action::Event(limit) if limit > EVENT_WAIT_MAX => {
@@ -131,6 +171,20 @@ impl Parser {
             }
             _ => Ok(Action::Script(self.one(servers)?, step)),
         }
+    }
+
+    fn note_connection(&mut self, step: &script::Step) -> Result<()> {
+        let needed = match &step.action {
+            script::Action::Word(_) | script::Action::Wait(_) => return Ok(()),
+            script::Action::Open(_) | script::Action::Raw(_) => None,
+            script::Action::Take { from, .. } => Some(from),
+            _ => Some(&step.who),
+        };
+        if let Some(name) = needed.filter(|name| !self.connections.contains(*name)) {
+            bail!("{name} has no connection: an earlier line needs `script ID {name} open`");
+        }
+        self.connections.insert(step.who.clone());
+        Ok(())
     }
 
     /// `None` if the line is no step, or has added its steps itself.
@@ -152,6 +206,10 @@ impl Parser {
             ("pause", [_, ..]) => Action::Pause(self.started(words)?),
             ("resume", [_, ..]) => Action::Resume(self.started(words)?),
             ("partition", [_, ..]) => self.partition(&words.join(","))?,
+            ("cut", [one, other]) => {
+                ensure!(one != other, "a link has two servers");
+                Action::Cut(self.one(one)?, self.one(other)?)
+            }
             ("heal", []) => Action::Partition(Vec::new()),
             ("remove", [_, ..]) => {
                 let Target::Ids(ids) = self.target(words)? else { bail!("remove takes numbers") };
@@ -161,24 +219,116 @@ impl Parser {
             ("role", [ids @ .., role]) if !ids.is_empty() => {
                 Action::SetRole { is_observer: is_observer(role)?, target: self.target(ids)? }
             }
-            ("cli", [id, command @ ..]) => {
-                Action::Cli(self.one(id)?, ClientCommand::parse(command)?)
+            ("cli", [who, command @ ..]) => self.cli(who, command)?,
+            ("client", [fault, name]) => {
+                let fault = ClientFault::from_str(fault, true).map_err(|_| anyhow!(usage(verb)))?;
+                Action::Fault(fault, self.name_with_session(name)?)
             }
-            ("expect", [kind, rest @ ..]) => {
-                let condition = self.condition(kind, rest)?;
-                ensure!(
-                    !(condition.is_of_answer() && self.has_unanswered()),
-                    "a command with & has no answer yet: write `wait {kind}`"
-                );
-                Action::Expect(condition)
-            }
+            ("expect", [first, rest @ ..]) => Action::Expect(self.expectation(first, rest)?),
             ("wait", []) => Action::Wait(None),
-            ("wait", [kind, rest @ ..]) => Action::Wait(Some(self.condition(kind, rest)?)),
+            ("wait", [kind, rest @ ..]) => {
+                self.join_wait_to_cut();
+                Action::Wait(Some(self.condition(kind, rest)?))
+            }
             ("sleep", _) => {
                 bail!("a story does not sleep: each step waits for the servers, and so does `wait`")
             }
             _ => bail!(usage(verb)),
         })
+    }
+
+    fn cli(&mut self, who: &str, words: &[&str]) -> Result<Action> {
+        if let Some((verb, rest)) = words.split_first().filter(|_| is_name(who))
+            && verb.eq_ignore_ascii_case("connect")
+        {
+            return self.connect(who, rest);
+        }
+        let who = match is_name(who) {
+            true => Who::Named(self.name_with_session(who)?),
+            false => Who::At(self.one(who)?),
+        };
+        let command = ClientCommand::parse(words)?;
+        if let Who::Named(name) = &who {
+            self.clients.insert(name.clone(), !command.is_close());
+        }
+        self.count_messages(command.writes())?;
+        Ok(Action::Cli(who, command))
+    }
+
+    fn connect(&mut self, name: &str, words: &[&str]) -> Result<Action> {
+        let (ids, timeout) = match words {
+            [ids @ .., "-timeout", time] | ["-timeout", time, ids @ ..] => (ids, Some(time)),
+            ids => (ids, None),
+        };
+        ensure!(!ids.iter().any(|word| word.starts_with('-')), CONNECT_USAGE);
+        let timeout = timeout.map(|time| parse_in(time, MILLISECOND, MILLISECOND..=HOUR));
+        let timeout = timeout.transpose().map_err(|why| anyhow!("-timeout: {why}"))?;
+        let servers = self.target(ids).context(CONNECT_USAGE)?;
+        ensure!(!self.started.is_empty(), "no server has been started");
+        self.clients.insert(name.to_owned(), true);
+        let timeout_ms = timeout.map(|time| time.as_millis() as i32);
+        Ok(Action::Connect { name: name.to_owned(), servers, timeout_ms })
+    }
+
+    fn name(&self, word: &str) -> Result<String> {
+        ensure!(is_name(word), "expected the name of a client, as in `cli alice connect 1`");
+        ensure!(
+            self.clients.contains_key(word),
+            "there is no client {word:?}: an earlier line needs `cli {word} connect`"
+        );
+        Ok(word.to_owned())
+    }
+
+    fn name_with_session(&self, word: &str) -> Result<String> {
+        let name = self.name(word)?;
+        ensure!(
+            self.clients.get(word) == Some(&true),
+            "{word} has closed its session: `cli {word} connect` opens another"
+        );
+        Ok(name)
+    }
+
+    /// Each write costs a PROPOSAL, an ACK and a COMMIT for each follower.
+    fn count_messages(&mut self, writes: usize) -> Result<()> {
+        let only_adds =
+            |it: &Action| it.has_answer() || it.is_passive() || matches!(it, Action::Start(..));
+        let voters = match self.story.has(|action| !only_adds(action)) {
+            true => usize::from(self.story.voters / 2 + 1),
+            false => self.started.range(..=self.story.voters).count(),
+        };
+        self.messages += writes * 3 * voters.saturating_sub(1);
+        ensure!(
+            self.messages <= MESSAGES_MAX || self.story.hides_messages(),
+            "the writes up to here need more than the {MESSAGES_MAX} messages that a story records"
+        );
+        Ok(())
+    }
+
+    /// On a slow machine, the session of a client that is cut off could expire before the wait for that.
+    fn join_wait_to_cut(&mut self) {
+        let last = self.story.steps.iter_mut().rfind(|step| !step.action.is_passive());
+        if let Some(step) =
+            last.filter(|it| matches!(it.action, Action::Fault(ClientFault::Cut, _)))
+        {
+            step.awaits_rest = false;
+        }
+    }
+
+    fn expectation(&self, first: &str, words: &[&str]) -> Result<Condition> {
+        let negated = words.split_first().filter(|_| is_negation(first));
+        let (kind, words) = negated.map_or((first, words), |(kind, words)| (*kind, words));
+        let condition = self.condition(kind, words)?;
+        ensure!(
+            !(condition.is_of_answer() && self.has_unanswered()),
+            "a command with & has no answer yet: write `wait {kind}`"
+        );
+        let may_be_late = matches!(condition, Condition::Event(..))
+            || (negated.is_some() && matches!(condition, Condition::Sent(_)));
+        ensure!(
+            !may_be_late || self.is_at_rest(),
+            "the step before this one has &, and may not be over: add a `wait`"
+        );
+        Ok(if negated.is_some() { Condition::Not(Box::new(condition)) } else { condition })
     }
 
     fn size(&mut self, verb: &str, count: &str) -> Result<()> {
@@ -298,25 +448,32 @@ impl Parser {
     }
 
     fn condition(&self, kind: &str, words: &[&str]) -> Result<Condition> {
+        ensure!(!is_negation(kind), "only `expect` takes {kind}, once and before a condition");
         let kind = kind.to_ascii_lowercase();
         if matches!(kind.as_str(), "answer" | "contains") {
-            let answers = |it: &Action| {
-                matches!(it, Action::Cli(..) | Action::Script(..) | Action::Shell(..))
-            };
-            ensure!(self.story.has(answers), "no step before this one has an answer");
+            ensure!(self.story.has(Action::has_answer), "no step before this one has an answer");
         }
         Ok(match (kind.as_str(), words) {
             ("answer", _) => Condition::Answer(words.join(" ")),
             ("contains", [_, ..]) => Condition::Contains(words.join(" ")),
             ("sent", [kind, fields @ ..]) => Condition::Sent(pattern(kind, fields)?),
+            ("event", [who, rest @ ..]) => {
+                let who = if is_name(who) {
+                    Who::Named(self.name(who)?)
+                } else {
+                    Who::At(self.one(who)?)
+                };
+                Condition::Event(who, EventPattern::parse(rest)?)
+            }
+            ("expired", [name]) => Condition::Expired(self.name_with_session(name)?),
             ("logged", [id, text]) if !text.is_empty() => {
                 Condition::Logged(self.one(id)?, (*text).into())
             }
             _ => match State::named(kind.strip_suffix('s').unwrap_or(&kind)) {
                 Some(state) if !words.is_empty() => Condition::State(state, self.target(words)?),
                 _ => bail!(
-                    "expected `answer TEXT`, `contains TEXT`, `sent TYPE`, `logged ID TEXT` or \
-                     `STATE IDS`; the states are {}",
+                    "expected `answer TEXT`, `contains TEXT`, `event CLIENT [TYPE [PATH]]`, `expired NAME`, \
+                     `sent TYPE`, `logged ID TEXT` or `STATE IDS`; the states are {}",
                     State::ALL.map(State::name).join(", ")
                 ),
             },
@@ -391,6 +548,18 @@ fn without_comment(line: &str) -> &str {
     heads.find(|head| shlex::split(head).is_some()).unwrap_or(line).trim_end()
 }
 
+/// Whether it can name a client, and means no servers.
+fn is_name(word: &str) -> bool {
+    let means_servers = ["all", "leader", "follower", "followers"];
+    word.starts_with(char::is_alphabetic)
+        && word.chars().all(|c| c.is_alphanumeric() || "_-".contains(c))
+        && !means_servers.iter().any(|it| it.eq_ignore_ascii_case(word))
+}
+
+fn is_negation(word: &str) -> bool {
+    word.eq_ignore_ascii_case("no") || word.eq_ignore_ascii_case("not")
+}
+
 fn first_word(text: &str) -> (&str, &str) {
     text.split_once(char::is_whitespace).map_or((text, ""), |(word, rest)| (word, rest.trim()))
 }
@@ -447,7 +616,8 @@ fn pattern(kind: &str, fields: &[&str]) -> Result<Pattern> {
         let name = name.to_ascii_lowercase();
         ensure!(
             matches!(&*name, "from" | "to") || trace::is_field(&name),
-            "no message has a field {name:?}"
+            "no message has a field {name:?}; the usual ones are from, to, zxid, op, path, error, \
+             state, candidate, round and epoch"
         );
         Ok((name, value.to_owned()))
     };

@@ -1,43 +1,43 @@
 //! Plays a story on one side, and records what its servers do and send.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
-use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
 
-use super::clients::{Clients, InFlight};
-use super::model::{Action, Condition, State, Step, Story, TREE_STEP, Target};
+use super::clients::{Clients, InFlight, Unconnected};
+use super::model::{Action, Condition, Pattern, State, Step, Story, TREE_STEP, Target, Who};
 use super::outcome::{NOT_READ, Observation, Outcome, Run};
 use super::request::ClientCommand;
 use super::rest::{Traffic, View};
+use super::scripts::Scripts;
 use super::servers::{Servers, Side};
-use super::shell;
-use crate::client::ClientError;
-use crate::compare::drive::driver::Driver;
-use crate::compare::drive::transcript::Seen;
+use super::writer::{self, Writer};
+use super::{shell, trees};
+use crate::client::{ClientError, ZooKeeper};
 use crate::compare::protocol::{RecordedStep, Recording};
-use crate::compare::script::{self, Script};
 use crate::ensemble::Peer;
 use crate::proto::Zxid;
 use crate::proto::messages::ReconfigRequest;
+use crate::trace::Line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(60);
 
 /// A step that fails is no error, but a part of the run. `progress` gets each step's number and title.
 pub fn play(story: &Story, side: &Side<'_>, progress: &dyn Fn(usize, &str)) -> Result<Run> {
     let mut servers = Servers::new(story, side)?;
+    let rested = servers.view()?;
     let mut player = Player {
-        rested: servers.view()?,
+        shown: rested.to_string(),
+        rested,
         servers,
         side,
         clients: Clients::new(side.timeout),
-        // Each step of a script names its server.
-        scripts: Driver::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))),
-        script_servers: BTreeMap::new(),
-        in_flight: Vec::new(),
+        scripts: Scripts::new(),
+        writer: None,
+        written: BTreeSet::new(),
         answer: String::new(),
         stopped: Vec::new(),
         seen: Observation::default(),
@@ -51,7 +51,7 @@ pub fn play(story: &Story, side: &Side<'_>, progress: &dyn Fn(usize, &str)) -> R
     let recording = side.network.map(|_| Recording {
         mode: side.mode,
         steps: take(&mut player.recorded),
-        has_bursts: story.has(|action| matches!(action, Action::Cli(..)))
+        has_bursts: story.has(|action| matches!(action, Action::Cli(..) | Action::Connect { .. }))
             || story.changes_members(),
         has_java_members: story.mixes_programs(),
     });
@@ -62,17 +62,18 @@ struct Player<'a> {
     servers: Servers<'a>,
     side: &'a Side<'a>,
     clients: Clients,
-    scripts: Driver,
-    /// The server of each connection of `scripts`.
-    script_servers: BTreeMap<String, u16>,
-    /// Each with the text of its step.
-    in_flight: Vec<(String, InFlight)>,
+    scripts: Scripts,
+    writer: Option<Writer>,
+    /// The acknowledged writes of all writers.
+    written: BTreeSet<String>,
     /// The last one, for `expect`.
     answer: String,
     /// The servers of the last `stop`.
     stopped: Vec<u16>,
     /// The servers at the last rest.
     rested: View,
+    /// The servers as an observation has last listed them.
+    shown: String,
     /// What the present step has shown.
     seen: Observation,
     /// What has happened since the last rest.
@@ -129,7 +130,7 @@ impl Player<'_> {
                 self.recorded_before_line = self.recorded.len();
             }
         }
-        self.act(step)?;
+        self.act(step, is_answer_checked(ahead))?;
         if step.awaits_rest { self.rest() } else { Ok(()) }
     }
 
@@ -138,15 +139,17 @@ impl Player<'_> {
         let without_rest = ahead.iter().take_while(|step| !step.awaits_rest).count();
         let mut has_clients = false;
         for step in ahead.iter().take(without_rest + 1).skip(1) {
-            if let Action::Cli(target, _) = &step.action {
-                self.connect(self.one(target)?)?;
+            if let Action::Cli(who @ Who::At(_), _) = &step.action {
+                let name = self.client(who)?;
+                self.clients.connect(&name, &self.servers)?;
                 has_clients = true;
             }
         }
         if has_clients { self.await_rest(&[]).map(drop) } else { Ok(()) }
     }
 
-    fn act(&mut self, step: &Step) -> Result<()> {
+    /// `is_checked`: whether a condition looks at the step's answer.
+    fn act(&mut self, step: &Step, is_checked: bool) -> Result<()> {
         match &step.action {
             Action::Conf(target, setting) => {
                 self.servers.settings.extend((*target == Target::All).then(|| setting.clone()));
@@ -155,7 +158,7 @@ impl Player<'_> {
             Action::Start(target, program) => {
                 let id = self.one(target)?;
                 if self.servers.start(id, *program)? {
-                    self.collect(|server| server == id)?;
+                    self.collect(|sent| sent.server == Some(id))?;
                     self.disconnect(id);
                     self.current.started = Some(id);
                     self.current.depends_on_timing |=
@@ -176,7 +179,13 @@ impl Player<'_> {
             Action::Resume(target) => self.resume(target),
             Action::Partition(sides) => {
                 let sides = sides.iter().map(|side| self.ids(side)).collect::<Result<_>>()?;
-                self.servers.set_partition(sides)
+                self.partition(sides)
+            }
+            Action::Cut(one, other) => {
+                let one = self.one(one)?;
+                let other = self.one(other)?;
+                ensure!(one != other, "both ends are server {one}");
+                self.servers.ensemble.cut_link(one, other)
             }
             Action::Join(id, program) => {
                 let mut known = self.servers.members.clone();
@@ -191,22 +200,35 @@ impl Player<'_> {
                 self.reconfigure(&ids, joining.collect::<Result<_>>()?)
             }
             Action::Remove(ids) => self.remove(ids),
-            Action::Cli(target, command) => self.cli(self.one(target)?, command, step),
-            Action::Script(target, line) => self.script(self.one(target)?, line),
+            Action::Cli(who, command) => self.cli(&self.client(who)?, command, step, is_checked),
+            Action::Connect { name, servers, timeout_ms } => {
+                self.prepare_connect(name, servers, *timeout_ms)?;
+                self.cli(name, &ClientCommand::Connect, step, is_checked)
+            }
+            Action::Fault(fault, name) => self.clients.cause(*fault, name, &self.servers),
+            Action::BeginWrites(target) => self.begin_writes(target, step.line),
+            Action::EndWrites => self.end_writes(),
+            Action::Script(target, line) => {
+                let id = self.one(target)?;
+                let (answer, unsent) = self.scripts.play(id, self.servers.addr(id)?, line)?;
+                self.set_answer(answer);
+                unsent.inspect(|why| self.note_unsent(why, is_checked));
+                Ok(())
+            }
             Action::Shell(target, script) => self.shell(&self.ids(target)?, script),
-            Action::Expect(condition) => {
-                self.unmet(condition)?.inspect(|why| self.seen.fail(why));
-                Ok(())
-            }
-            Action::Wait(Some(condition)) if condition.is_of_answer() => {
-                let view = self.servers.view()?;
-                self.collect(|id| view.state(id) != Some(State::Paused))?;
-                self.unmet(condition)?.inspect(|why| self.seen.fail(why));
-                Ok(())
-            }
-            Action::Wait(Some(condition)) => self.poll(|player| player.unmet(condition)),
+            Action::Expect(condition) => self.expect(condition),
+            Action::Wait(Some(condition)) => self.wait(condition),
             Action::Wait(None) => Ok(()),
         }
+    }
+
+    /// Without sides, it also ends the faults of all clients.
+    fn partition(&mut self, sides: Vec<Vec<u16>>) -> Result<()> {
+        if sides.is_empty() {
+            self.servers.ensemble.heal_clients()?;
+            self.clients.heal();
+        }
+        self.servers.set_partition(sides)
     }
 
     fn pause(&mut self, id: u16) -> Result<()> {
@@ -250,10 +272,7 @@ impl Player<'_> {
         self.current.depends_on_timing |= ids
             .iter()
             .any(|id| matches!(self.rested.state(*id), Some(State::Leader | State::Follower)));
-        let mut zk = self
-            .clients
-            .open_as_super(self.servers.addr(server)?)
-            .context("the super user's session")?;
+        let mut zk = self.open_as_super(server)?;
         // Java's learners report a new session in their next ping, unless their role ends before.
         self.await_rest(&[])?;
         match zk.reconfigure(&request).map(drop) {
@@ -273,79 +292,118 @@ impl Player<'_> {
         self.servers.remove(ids)
     }
 
-    fn connect(&mut self, id: u16) -> Result<()> {
-        let has_unanswered = self.in_flight.iter().any(|(_, sent)| sent.server == id);
-        if self.servers.state(id).is_active() && !has_unanswered {
-            self.clients.connect(id, self.servers.addr(id)?).context("the new session")?;
-        }
-        Ok(())
+    fn open_as_super(&self, id: u16) -> Result<ZooKeeper> {
+        let opened = trees::open_as_super(self.servers.addr(id)?, self.side.timeout);
+        opened.context("the super user's session")
     }
 
     fn disconnect(&mut self, id: u16) {
-        self.clients.disconnect(id);
-        let connected = self.script_servers.iter().filter(|(_, server)| **server == id);
-        let steps = connected.map(|(who, _)| script::Step::new(who, script::Action::Cut)).collect();
-        self.scripts.play(&Script { steps });
+        let line = self.seen.line.unwrap_or_default();
+        let had_connections = [self.clients.disconnect(id), self.scripts.disconnect(id, line)];
+        if had_connections.contains(&true) && self.servers.state(id).is_active() {
+            self.seen.has_dropped_connection = true;
+            self.seen.note(&format!("(the story drops its connections to server {id})"));
+        }
     }
 
-    fn cli(&mut self, id: u16, command: &ClientCommand, step: &Step) -> Result<()> {
-        self.connect(id)?;
-        if let ClientCommand::Send(operation, paths) = command
-            && !step.awaits_rest
-        {
-            self.in_flight
-                .push((step.text.clone(), self.clients.send(id, operation, paths.all())?));
+    /// Lets the next command open a session, or move the present one.
+    fn prepare_connect(
+        &mut self,
+        name: &str,
+        servers: &Target,
+        timeout_ms: Option<i32>,
+    ) -> Result<()> {
+        self.collect(|sent| sent.client == name)?;
+        let servers = self.ids(servers)?;
+        let client = self.clients.get(name);
+        client.servers = servers;
+        client.session_timeout_ms = timeout_ms.unwrap_or(client.session_timeout_ms);
+        client.disconnect();
+        client.has_expired = false;
+        Ok(())
+    }
+
+    fn cli(
+        &mut self,
+        name: &str,
+        command: &ClientCommand,
+        step: &Step,
+        is_checked: bool,
+    ) -> Result<()> {
+        let waits = step.awaits_rest || command.always_waits();
+        let client = self.clients.get(name);
+        if matches!(command, ClientCommand::Connect) {
+            client.has_expired = false;
+        }
+        let server = client.server().or(name.parse().ok());
+        if let Some(id) = server.filter(|id| waits && self.servers.state(*id) == State::Paused) {
+            bail!("server {id} is paused: end the line with &");
+        }
+        let unconnected = self.clients.connect(name, &self.servers)?;
+        if waits {
+            self.collect(|sent| sent.client == name)?;
+            let answer = self.clients.get(name).run(command)?;
+            self.set_answer(answer);
+        } else {
+            self.clients.send(name, command, &step.text)?;
             self.current.has_writes_in_flight = true;
-            return Ok(());
         }
-        ensure!(
-            self.servers.state(id) != State::Paused,
-            "server {id} is paused: end the line with &"
-        );
-        self.collect(|server| server == id)?;
-        self.answer = self.clients.run(id, command)?;
-        self.seen.add(&self.answer);
-        Ok(())
-    }
-
-    /// Reads the answers that these servers owe.
-    fn collect(&mut self, is_chosen: impl Fn(u16) -> bool) -> Result<()> {
-        for (text, sent) in self.in_flight.extract_if(.., |(_, sent)| is_chosen(sent.server)) {
-            self.answer = self.clients.collect(&sent).with_context(|| text.clone())?;
-            self.seen.add(&format!("{text} {}", self.answer));
+        match unconnected {
+            Some(Unconnected::NotTried(why)) => self.note_unsent(&why, is_checked),
+            Some(Unconnected::Refused(why)) => self.seen.note(&format!("(no session: {why})")),
+            None => {}
         }
         Ok(())
     }
 
-    fn script(&mut self, id: u16, line: &script::Step) -> Result<()> {
-        let server = self.script_servers.entry(line.who.clone()).or_insert(id);
-        if matches!(
-            line.action,
-            script::Action::Open(_) | script::Action::Take { .. } | script::Action::Word(_)
-        ) {
-            *server = id;
+    fn set_answer(&mut self, answer: String) {
+        self.seen.add(&answer);
+        self.answer = answer;
+    }
+
+    /// Such a step is equal on any two servers. It is a mistake, unless the story expects its answer.
+    fn note_unsent(&mut self, why: &str, is_checked: bool) {
+        match is_checked {
+            true => self.seen.note(&format!("(nothing was sent: {why})")),
+            false => self.seen.fail(&format!("nothing was sent: {why}")),
         }
-        ensure!(
-            *server == id,
-            "{} is connected to server {server}; `take` moves a session",
-            line.who
-        );
-        self.scripts.set_server(self.servers.addr(id)?.into());
-        self.scripts.play(&Script { steps: vec![line.clone()] });
-        let transcript = self.scripts.transcript_mut();
-        let entries = take(&mut transcript.entries);
-        let may_be_silent = matches!(line.action, script::Action::Event(_));
-        ensure!(
-            may_be_silent || entries.iter().all(|it| it.seen != Seen::Nothing),
-            "the client has got no answer"
-        );
-        // The zxids are compared in the messages, where the rule `session-moves` applies.
-        let base_zxid = transcript.names.base_zxid.replace(i64::MAX);
-        transcript.names.hides_zxids = true;
-        self.answer = Vec::from_iter(entries.iter().map(|entry| transcript.line(entry))).join("\n");
-        transcript.names.hides_zxids = false;
-        transcript.names.base_zxid = base_zxid;
-        self.seen.add(&self.answer);
+    }
+
+    /// Reads the chosen answers. Returns whether there were any.
+    fn collect(&mut self, is_chosen: impl Fn(&InFlight) -> bool) -> Result<bool> {
+        let collected = self.clients.collect(is_chosen)?;
+        for (step, answer) in &collected {
+            self.seen.add(&format!("{step} {answer}"));
+            self.answer.clone_from(answer);
+        }
+        Ok(!collected.is_empty())
+    }
+
+    /// Reads the answers of all servers that are not paused.
+    fn collect_possible(&mut self, view: &View) -> Result<bool> {
+        self.collect(|sent| sent.server.and_then(|id| view.state(id)) != Some(State::Paused))
+    }
+
+    fn begin_writes(&mut self, target: &Target, line: usize) -> Result<()> {
+        let mut ids = self.ids(target)?;
+        ids.sort_by_key(|id| !self.servers.state(*id).serves());
+        let addrs = Result::<Vec<_>>::from_iter(ids.iter().map(|id| self.servers.addr(*id)))?;
+        self.writer =
+            Some(Writer::start(&addrs, line, self.side.timeout).context("the first write")?);
+        Ok(())
+    }
+
+    fn end_writes(&mut self) -> Result<()> {
+        let mut writes = self.writer.take().context("no client writes")?.finish()?;
+        let done = writes.acknowledged.len();
+        self.seen
+            .note(&format!("({done} writes were acknowledged, and {} were not)", writes.failed));
+        self.written.append(&mut writes.acknowledged);
+        for id in self.await_rest(&[])?.ids(State::serves) {
+            if let Err(error) = writer::check(&mut self.open_as_super(id)?, &self.written) {
+                self.seen.fail(&format!("at server {id}, {error}"));
+            }
+        }
         Ok(())
     }
 
@@ -365,49 +423,101 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// What is so instead, if the condition does not hold.
-    fn unmet(&mut self, condition: &Condition) -> Result<Option<String>> {
+    fn expect(&mut self, condition: &Condition) -> Result<()> {
+        match self.check(condition)? {
+            (true, _) => self.seen.note("holds"),
+            (false, fact) => self.seen.fail(&fact),
+        }
+        Ok(())
+    }
+
+    fn wait(&mut self, condition: &Condition) -> Result<()> {
+        if condition.is_of_answer() {
+            let view = self.servers.view()?;
+            self.collect_possible(&view)?;
+            return self.expect(condition);
+        }
+        if let Condition::Event(who, pattern) = condition {
+            // Its events may stand behind its answers.
+            let name = self.client(who)?;
+            self.collect(|sent| sent.client == name)?;
+            // Clients return only at a rest.
+            if pattern.is_of_connection() {
+                self.rest()?;
+                self.current.titles.push(self.seen.title());
+            }
+        }
+        self.poll(|player| {
+            if matches!(condition, Condition::Event(..)) {
+                player.clients.read_events(&player.servers)?;
+            }
+            let (holds, fact) = player.check(condition)?;
+            Ok((!holds).then_some(fact))
+        })
+    }
+
+    /// Whether the condition holds, and the fact that decides it.
+    fn check(&mut self, condition: &Condition) -> Result<(bool, String)> {
         let answer = Vec::from_iter(self.answer.lines()).join(" ");
-        let other_answer = || format!("the answer is {answer:?}");
+        let of_answer = format!("the answer is {answer:?}");
         Ok(match condition {
-            Condition::Answer(text) => (answer != *text).then(other_answer),
-            Condition::Contains(text) => (!answer.contains(text)).then(other_answer),
+            Condition::Not(condition) => {
+                let (holds, fact) = self.check(condition)?;
+                (!holds, fact)
+            }
+            Condition::Answer(text) => (answer == *text, of_answer),
+            Condition::Contains(text) => (answer.contains(text), of_answer),
             Condition::State(state, target) => {
                 let is_at_rest = self.current.titles.is_empty();
                 let view = if is_at_rest { self.rested.clone() } else { self.servers.view()? };
                 let is_so = self.ids(target)?.iter().all(|id| view.state(*id) == Some(*state));
-                (!is_so).then(|| format!("the servers are {view}"))
+                (is_so, format!("the servers are {view}"))
             }
-            Condition::Sent(pattern) => {
-                let earlier = self.recorded.iter().skip(self.recorded_before_line);
-                let latest = self.servers.messages();
-                let mut messages = earlier.flat_map(|step| &step.messages).chain(&*latest);
-                (!messages.any(|it| pattern.matches(it))).then(|| "no such message was sent".into())
-            }
+            Condition::Sent(pattern) => self.find_message(pattern),
             Condition::Logged(target, text) => {
                 let id = self.one(target)?;
-                (!shell::has_logged(self.servers.ensemble.node(id)?, text)?)
-                    .then(|| format!("server {id} has not logged it"))
+                let has_logged = shell::has_logged(self.servers.ensemble.node(id)?, text)?;
+                (
+                    has_logged,
+                    format!("server {id} has {}logged it", if has_logged { "" } else { "not " }),
+                )
+            }
+            Condition::Event(who, pattern) => {
+                let name = self.client(who)?;
+                self.clients.find_event(&name, pattern)
+            }
+            Condition::Expired(name) => {
+                let session = self.clients.get(name).session_id;
+                let session = session.with_context(|| format!("{name} has had no session"))?;
+                self.servers.view()?;
+                let has_ended = self.servers.have_ended(session);
+                (
+                    has_ended,
+                    format!("the session {}", if has_ended { "has ended" } else { "lives" }),
+                )
             }
         })
+    }
+
+    fn find_message(&self, pattern: &Pattern) -> (bool, String) {
+        let earlier = self.recorded.iter().skip(self.recorded_before_line);
+        let latest = self.servers.messages();
+        let mut messages = earlier.flat_map(|step| &step.messages).chain(&*latest);
+        match messages.find(|it| pattern.matches(it)) {
+            Some(it) => {
+                (true, format!("{} has sent {} {}", it.from, it.to, Line::of(it).summary()))
+            }
+            None => (false, "no such message was sent".into()),
+        }
     }
 
     /// Waits for the rest, and notes what has changed since the last.
     fn rest(&mut self) -> Result<()> {
         self.servers.await_stops()?;
         let mut view = self.await_rest(&[])?;
-        if !self.in_flight.is_empty() {
-            self.collect(|id| view.state(id) != Some(State::Paused))?;
+        if self.collect_possible(&view)? {
             view = self.await_rest(&[])?;
         }
-        if view.to_string() != self.rested.to_string() {
-            self.seen.add(&format!("servers: {view}"));
-        }
-        self.may_be_refused |= !view.ids(State::is_active).is_empty();
-        ensure!(
-            self.may_be_refused || view.ids(|state| state == State::Refused).is_empty(),
-            "the first server does not start, and the story has no `expect refused`"
-        );
         // Java closes its connections with each role, and zabkeeper may hold them.
         for id in self.rested.ids(|_| true) {
             let has_changed =
@@ -416,10 +526,34 @@ impl Player<'_> {
                 self.disconnect(id);
             }
         }
-        self.current.depends_on_timing |= !view.follows_without_race(&self.rested);
-        self.record(&view);
+        // Without idle learners, the roles may still change. So only the end of the writes shows them.
+        if self.writer.is_none() {
+            view = self.show(view)?;
+            self.current.depends_on_timing |= !view.follows_without_race(&self.rested);
+            self.record(&view);
+        } else {
+            self.current.quorums.extend(self.rested.quorums());
+        }
         self.rested = view;
         Ok(())
+    }
+
+    /// Lets the clients return, and adds the servers and the events to the observation.
+    fn show(&mut self, mut view: View) -> Result<View> {
+        self.clients.read_events(&self.servers)?;
+        if self.clients.reconnect(&self.servers)? {
+            view = self.await_rest(&[])?;
+        }
+        if replace(&mut self.shown, view.to_string()) != view.to_string() {
+            self.seen.add(&format!("servers: {view}"));
+        }
+        self.seen.add(&self.clients.new_events().join("\n"));
+        self.may_be_refused |= !view.ids(State::is_active).is_empty();
+        ensure!(
+            self.may_be_refused || view.ids(|state| state == State::Refused).is_empty(),
+            "the first server does not start, and the story has no `expect refused`"
+        );
+        Ok(view)
     }
 
     fn await_rest(&mut self, ignored: &[u16]) -> Result<View> {
@@ -434,10 +568,12 @@ impl Player<'_> {
                 since_step: messages.split_at(before).1,
                 rested: &player.rested,
                 started: player.current.started,
+                is_endless: player.writer.is_some(),
             };
             // The servers are asked one after the other, so a single view may never have been true.
             let is_steady = view.to_string() == earlier.to_string();
-            let is_at_rest = is_steady && view.is_at_rest(player.side.network.map(|_| traffic));
+            let is_known = player.side.network.is_some() || traffic.is_endless;
+            let is_at_rest = is_steady && view.is_at_rest(is_known.then_some(traffic));
             Ok((!is_at_rest).then(|| format!("the servers are not at rest: {view}")))
         })?;
         Ok(view)
@@ -456,26 +592,31 @@ impl Player<'_> {
     }
 
     fn record(&mut self, view: &View) {
-        let members = self.rested.0.iter().chain(&view.0);
+        self.current.quorums.extend(self.rested.quorums().chain(view.quorums()));
+        // The number of a writer's writes is in all later zxids.
+        self.current.is_uncompared |= !self.written.is_empty();
         self.recorded.push(RecordedStep {
             messages: self.servers.ensemble.take_messages(),
             leader: view.leader(),
             serving: view.ids(State::serves).into_iter().collect(),
-            quorums: members.filter_map(|(id, it)| Some((*id, it.quorum.clone()?))).collect(),
             ..take(&mut self.current)
         });
     }
 
     fn trees(&self) -> Vec<Observation> {
+        let read = |id: u16| {
+            let mut zk = self.open_as_super(id)?;
+            writer::check(&mut zk, &self.written)?;
+            anyhow::Ok(trees::read(&mut zk, self.side.timeout)?)
+        };
         let mut first_with = BTreeMap::new();
         let mut trees = Vec::new();
         for (id, server) in &self.servers.all {
             let mut seen =
                 Observation { step: format!("{TREE_STEP} {id}"), ..Observation::default() };
-            let addr = self.servers.addr(*id).ok().filter(|_| server.state.serves());
-            match addr.map(|addr| self.clients.tree(addr)) {
+            match server.state.serves().then(|| read(*id)) {
                 None => seen.add(&format!("{NOT_READ}{}", server.state)),
-                Some(Err(error)) => seen.fail(&error.to_string()),
+                Some(Err(error)) => seen.fail(&format!("{error:#}")),
                 Some(Ok(tree)) => match *first_with.entry(tree.clone()).or_insert(id) {
                     first if first == id => seen.add(&tree),
                     first => seen.add(&format!("as at server {first}")),
@@ -484,6 +625,14 @@ impl Player<'_> {
             trees.push(seen);
         }
         trees
+    }
+
+    /// The name by which `clients` knows it.
+    fn client(&self, who: &Who) -> Result<String> {
+        match who {
+            Who::At(target) => Ok(self.one(target)?.to_string()),
+            Who::Named(name) => Ok(name.clone()),
+        }
     }
 
     fn ids(&self, target: &Target) -> Result<Vec<u16>> {
@@ -508,4 +657,11 @@ impl Player<'_> {
             _ => bail!("several servers have that role: {}", self.rested),
         }
     }
+}
+
+/// Whether a condition looks at the answer of the first of these steps.
+fn is_answer_checked(steps: &[Step]) -> bool {
+    let later = steps.iter().skip(1).map(|step| &step.action);
+    let mut conditions = later.take_while(|it| !it.has_answer()).filter_map(Action::condition);
+    conditions.any(Condition::is_of_answer)
 }

@@ -26,6 +26,8 @@ pub(super) struct MemberView {
     pub zxid: Option<Zxid>,
     /// Servers with the same value reach each other.
     pub side: Option<usize>,
+    /// The servers that it cannot reach, also on its own side.
+    pub cut_from: Vec<u16>,
     /// The members in its own files. A standalone server has none.
     pub quorum: Option<Arc<QuorumVerifier>>,
     pub may_be_read_only: bool,
@@ -42,6 +44,8 @@ pub(super) struct Traffic<'a> {
     pub rested: &'a View,
     /// The server that was started last since then.
     pub started: Option<u16>,
+    /// Whether a client keeps writing, so that no learner becomes idle.
+    pub is_endless: bool,
 }
 
 impl View {
@@ -55,6 +59,11 @@ impl View {
 
     pub(super) fn leader(&self) -> Option<u16> {
         self.ids(|state| state == State::Leader).pop()
+    }
+
+    /// The members in each server's files.
+    pub(super) fn quorums(&self) -> impl Iterator<Item = (u16, Arc<QuorumVerifier>)> {
+        self.0.iter().filter_map(|(id, member)| Some((*id, member.quorum.clone()?)))
     }
 
     pub(super) fn epoch(&self) -> Option<Epoch> {
@@ -88,7 +97,8 @@ impl View {
 
     fn is_group_at_rest(&self, traffic: Option<Traffic<'_>>) -> bool {
         let has_quorum = |member: &MemberView| {
-            let ids = Vec::from_iter(self.0.keys().map(|id| ServerId((*id).into())));
+            let reached = self.0.keys().filter(|id| !member.cut_from.contains(id));
+            let ids = Vec::from_iter(reached.map(|id| ServerId((*id).into())));
             member
                 .quorum
                 .as_ref()
@@ -103,12 +113,14 @@ impl View {
             });
             let waits = |it: &MemberView| it.has_no_leader() && (lacks_voter || !has_quorum(it));
             return self.0.values().all(|it| it.state == State::Standalone || waits(it))
-                && traffic.is_none_or(|traffic| self.has_exchanged_votes(traffic));
+                && traffic.is_none_or(|it| it.is_endless || self.has_exchanged_votes(it));
         };
         let mut others = self.0.iter().filter(|(id, _)| *id != leader);
         has_quorum(of_leader)
             && others.all(|(id, member)| match (member.state, traffic) {
                 (State::Standalone, _) => true,
+                _ if member.cut_from.contains(leader) => member.has_no_leader(),
+                (State::Follower | State::Observer, Some(traffic)) if traffic.is_endless => true,
                 (State::Follower | State::Observer, Some(traffic)) => {
                     is_idle(traffic.since_rest, *leader, *id)
                         && is_idle(traffic.since_step, *leader, *id)
@@ -149,7 +161,8 @@ impl View {
 impl MemberView {
     /// Whether it sends its votes to this server.
     fn asks(&self, id: u16) -> bool {
-        self.quorum.as_ref().is_some_and(|it| it.is_voter(ServerId(id.into())))
+        !self.cut_from.contains(&id)
+            && self.quorum.as_ref().is_some_and(|it| it.is_voter(ServerId(id.into())))
     }
 
     fn has_no_leader(&self) -> bool {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use parking_lot::MutexGuard;
 
-use super::model::{ID_MAX, Program, State, Story};
+use super::model::{Action, ID_MAX, Program, State, Story};
 use super::rest::{MemberView, View};
 use super::setting::{SUPER_KEY, Setting};
 use crate::client::four_letter_word;
@@ -20,7 +20,7 @@ use crate::compare::launch::SUPER_DIGEST;
 use crate::compare::protocol::Mode;
 use crate::ensemble::roles::ASK_TIMEOUT;
 use crate::ensemble::{Ensemble, Implementation, Member, Node, Peer, Peers, Relaying, Release};
-use crate::proto::Zxid;
+use crate::proto::{SessionId, Zxid};
 use crate::status::verdict::Timings;
 use crate::trace::Message;
 
@@ -106,7 +106,14 @@ impl<'a> Servers<'a> {
         if story.changes_members() {
             settings.extend(["reconfigEnabled=true", "standaloneEnabled=false"]);
         }
-        let relaying = Relaying { network: side.network, is_traced: true, has_clients: false };
+        if story.has(|it| matches!(it, Action::Cli(_, command) if command.creates_extended_type()))
+        {
+            // The usual timer of a minute would fire only on the slower side.
+            settings
+                .extend(["extendedTypesEnabled=true", "-Dznode.container.checkIntervalMs=3600000"]);
+        }
+        let has_clients = story.has(|action| matches!(action, Action::Fault(..)));
+        let relaying = Relaying { network: side.network, is_traced: true, has_clients };
         let mut servers = Servers {
             ensemble: Ensemble::new(side.keep.as_deref(), side.ensemble.clone(), relaying)?,
             all: BTreeMap::new(),
@@ -258,10 +265,23 @@ impl<'a> Servers<'a> {
         self.ensemble.partition(&self.partition)
     }
 
+    /// Whether a leader or a standalone server runs, and no server with a role knows this session.
+    pub(super) fn have_ended(&self, session: SessionId) -> bool {
+        let knows = |node: &Node| {
+            let dump = four_letter_word(node.addr(), "dump", ASK_TIMEOUT).unwrap_or_default();
+            !dump.contains("SessionTracker dump") || dump.contains(&format!("{:#x}", session.0))
+        };
+        let mut serving = self.ensemble.nodes.iter().filter(|(id, _)| self.state(**id).serves());
+        self.all.values().any(|it| matches!(it.state, State::Leader | State::Standalone))
+            && !serving.any(|(_, node)| knows(node))
+    }
+
     /// Asks each server what it does.
     pub(super) fn view(&mut self) -> Result<View> {
         let mut view = View::default();
         for (id, server) in &mut self.all {
+            let others = self.ensemble.nodes.keys().copied();
+            let cut_from = others.filter(|other| self.ensemble.is_cut(*id, *other)).collect();
             let node = self.ensemble.node_mut(*id)?;
             let zxid = server.ask(node);
             // The server replaces these files now and then, and a story may remove them.
@@ -272,6 +292,7 @@ impl<'a> Servers<'a> {
                 awaits_voter: server.state == State::Looking && awaits_voter(node),
                 zxid,
                 side: self.partition.iter().position(|side| side.contains(id)),
+                cut_from,
                 quorum: server.quorum.clone(),
                 may_be_read_only: read_only.is_some_and(|it| it.value.eq_ignore_ascii_case("true")),
             };

@@ -30,7 +30,8 @@ pub const SHIPPED: &[Shipped] = shipped! {
         "reconfig";
     is_of_protocol = false:
         "five-servers" "zxid-decides" "minority" "dies-before-ack" "dies-after-quorum" "two-in-flight"
-        "rolling-restart" "migration" "restore" "empty-member" "reset" "moved-data" "lost-majority";
+        "rolling-restart" "migration" "restore" "empty-member" "reset" "moved-data" "lost-majority"
+        "watches" "acls" "lost-lock" "busy-growth";
 };
 
 impl Shipped {

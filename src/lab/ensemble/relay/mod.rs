@@ -39,7 +39,7 @@ pub(crate) use orders::{Control, Refusal};
 pub use route::{Route, RouteKind, behind_relay, write_hosts};
 use sessions::Sessions;
 pub(crate) use sessions::session_ids;
-pub(crate) use thread::RelayThread;
+pub(crate) use thread::{MESSAGES_MAX, RelayThread};
 
 /// The longest time for which [`Relay::serve`] waits.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -14,7 +14,7 @@ use super::{Control, Relay, Route};
 use crate::trace::Message;
 
 /// In a whole run. A write among three servers takes six or seven.
-const MESSAGES_MAX: usize = 100_000;
+pub(crate) const MESSAGES_MAX: usize = 100_000;
 
 /// Dropping it closes all its connections.
 pub(crate) struct RelayThread {
