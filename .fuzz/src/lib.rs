@@ -305,6 +305,15 @@ pub fn jaas(data: &[u8]) {
     }
 }
 
+/// The text of a story, and of its record.
+pub fn story(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    if let Err(error) = zabkeeper::compare::story::parse("fuzz", &text) {
+        assert!((1..=text.lines().count().max(1)).contains(&error.line), "{error}");
+    }
+    let _ = zabkeeper::compare::story::Outcome::parse(&text); // An error is as good as a record.
+}
+
 /// The other side's tokens of an exchange with DIGEST-MD5, each after a byte with its length in
 /// 16s. Nobody who does not know the password gets in.
 pub fn digest_md5(data: &[u8]) {
@@ -430,6 +439,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "stores", run: stores, seeds: seeds::stores },
     Target { name: "certificate", run: certificate, seeds: seeds::certificates },
     Target { name: "jaas", run: jaas, seeds: seeds::login_configurations },
+    Target { name: "story", run: story, seeds: seeds::stories },
     Target { name: "http", run: http, seeds: seeds::http },
     Target { name: "digest_md5", run: digest_md5, seeds: seeds::digest_md5_tokens },
     Target { name: "quorum_packet", run: quorum_packet, seeds: seeds::quorum_packets },

@@ -328,6 +328,17 @@ pub fn snapshots() -> Vec<Vec<u8>> {
     vec![of(&[]), of(&[&digest]), of(&[&digest, &7i64.to_be_bytes()])]
 }
 
+/// The shipped stories, one with each command of a client, and a record.
+pub fn stories() -> Vec<Vec<u8>> {
+    let shipped = zabkeeper::compare::story::SHIPPED.iter().map(|story| story.text);
+    let others = [
+        include_str!("../../tests/compare/stories/commands.story"),
+        include_str!("../../tests/compare/stories/of-0.6.0.story"),
+        include_str!("../../tests/compare/stories/of-0.6.0.outcome"),
+    ];
+    shipped.chain(others).map(Vec::from).collect()
+}
+
 /// A file with all parts of the grammar.
 pub fn login_configurations() -> Vec<Vec<u8>> {
     vec![

@@ -134,7 +134,7 @@ macro_rules! targets {
 
 targets! {
     packet connect txn txn_log snapshot apply notification config stores certificate jaas digest_md5
-    quorum_packet quorum_auth http requests
+    quorum_packet quorum_auth http requests story
 }
 
 fn target(name: &str) -> &'static Target {
