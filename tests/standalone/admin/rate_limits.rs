@@ -227,7 +227,9 @@ fn a_limit_is_shown_by_status_and_the_page_and_can_end_by_itself() {
     for text in [status(), server.get("/page/overview").text()] {
         assert!(text.contains("Rate limits are set: 1."), "{text}");
     }
-    server.run("limit", "--subtree /a --requests 1 --for 1").assert_wrong_usage("such as 12h");
+    server
+        .run("limit", "--subtree /a --requests 1 --for 1")
+        .assert_wrong_usage("such as 1.5s or 12h");
     server.run("limit", "--subtree /a --requests 1 --for 200ms").done();
     // Under the limit this would outlast the test.
     read(&mut server.session(), "/a", 1000);
