@@ -11,11 +11,11 @@ in_pod() { kubectl exec "zk-$1" --container server -- "${@:2}"; }
 srvr() { in_pod "$1" zabkeeper four-letter-word 127.0.0.1 2181 srvr; }
 containers() { kubectl get pods --selector=app.kubernetes.io/component=server --output=jsonpath='{..containerID}'; }
 
-# Prints the path of an earlier release's chart.
-old_chart() { # COMMIT
-  mkdir -p "$WORK/$1"
-  git archive "$1" "$chart" conf | tar -x -C "$WORK/$1"
-  echo "$WORK/$1/$chart"
+# Prints the path of the last release's chart.
+last_chart() {
+  mkdir -p "$WORK/last"
+  git archive 18ee42d0 "$chart" conf | tar -x -C "$WORK/last"
+  echo "$WORK/last/$chart"
 }
 
 await_members() { # VOTERS [OBSERVERS]

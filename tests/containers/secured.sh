@@ -45,7 +45,7 @@ plain_logins() { iptables --table mangle --list FORWARD --numeric --verbose --ex
 test_member_tls() {
   begin 0
   certify members 1
-  helm install zk "$(old_chart 4124d8ca)" \
+  helm install zk "$(last_chart)" \
     --set fullnameOverride=zk,image.repository=localhost/zabkeeper,image.tag=latest \
     --set members=2,tls.members.secretName=members --wait --timeout 3m >/dev/null
   iptables --table mangle --append FORWARD --match string --algo kmp --string super:

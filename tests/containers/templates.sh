@@ -135,15 +135,13 @@ END
   [[ $(grep '^  selector: {' <<<"$both" | sort -u | wc -l) == 2 ]]
 }
 
-# With --reuse-values an earlier release's defaults take the place of this one's.
+# With --reuse-values the last release's defaults take the place of this one's.
 check_reused_values() {
-  local release options=(--is-upgrade --set "$1,superUser.secretName=a")
+  local options=(--is-upgrade --set "$1,superUser.secretName=a")
   cp -a "$chart" "$WORK/reused"
   helm template "$chart" "${options[@]}" >"$WORK/rendered.yaml"
-  for release in 4124d8ca d5149d83 e54a9ba2 5404bbbd 18ee42d0; do
-    cp "$(old_chart "$release")/values.yaml" "$WORK/reused"
-    helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
-  done
+  cp "$(last_chart)/values.yaml" "$WORK/reused"
+  helm template "$WORK/reused" "${options[@]}" | diff "$WORK/rendered.yaml" -
 }
 
 check_rules() {

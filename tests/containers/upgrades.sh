@@ -13,7 +13,7 @@ refuses() {
 test_upgrades() {
   local before
   begin 0
-  helm install zk "$(old_chart d5149d83)" \
+  helm install zk "$(last_chart)" \
     --set fullnameOverride=zk,image.repository=localhost/zabkeeper,image.tag=latest --wait --timeout 3m >/dev/null
   start_load "$service"
   upgrade --set dnsCacheSeconds=0

@@ -14,3 +14,4 @@ pub mod restored;
 pub mod scenarios;
 pub mod self_test;
 pub mod steady;
+pub mod stored;

@@ -1,4 +1,4 @@
-//! Released servers other than the two that most tests run: other releases of Java's, and earlier ones
+//! Released servers other than the two that most tests run: other releases of Java's, and the last one
 //! of zabkeeper. `scripts/lib/setup-releases.sh` puts them into `target/releases`.
 
 use std::fs;
@@ -9,6 +9,8 @@ use zabkeeper::compare::launch::Implementation;
 
 use crate::support::server::{REFERENCE_VERSION, Target, java_command, java_home};
 use crate::support::skip::skip_unless_required;
+
+const LAST_RELEASE: &str = "18ee42d0";
 
 /// A release that is on this machine.
 #[derive(Debug, Clone)]
@@ -33,12 +35,11 @@ impl Release {
         Some(Release { target: Target::Java, version: REFERENCE_VERSION, dir: java_home()?.into() })
     }
 
-    /// A release of zabkeeper. If it is missing, the calling test counts as skipped.
-    pub fn zabkeeper(commit: &'static str) -> Option<Release> {
-        let how = "builds it from the git history";
+    /// The last release of zabkeeper. If it is missing, the calling test counts as skipped.
+    pub fn last_zabkeeper() -> Option<Release> {
         let why =
-            format!("no zabkeeper {commit}: ZABKEEPER_COMMITS={commit} scripts/test.sh {how}");
-        Release::find(Target::Zabkeeper, "zabkeeper", commit, &why)
+            format!("no zabkeeper {LAST_RELEASE}: scripts/test.sh builds it from the git history");
+        Release::find(Target::Zabkeeper, "zabkeeper", LAST_RELEASE, &why)
     }
 
     fn find(target: Target, name: &str, version: &'static str, why: &str) -> Option<Release> {

@@ -2,10 +2,10 @@
 //! rights, as Java's.
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::harness::release::Release;
 use crate::harness::scenarios::{
     assert_children, create_children, leave_uncommitted_txn_in_3, shell, start_with_leader_3,
 };
+use crate::harness::stored::Stored;
 use crate::support::outcome::zabkeeper;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
 
@@ -61,25 +61,24 @@ fn a_job_that_bounds_javas_directory_bounds_ours() {
 }
 
 #[test]
-#[ignore = "an older release: scripts/test.sh --all"]
 fn replaced_files_of_an_earlier_release_stay_until_a_job_passes_them() {
-    let Some(release) = Release::zabkeeper("e54a9ba2") else { return };
-    let mut cluster = Cluster::prepare(&with_snapshots(&[Z; 3]));
-    cluster.node_mut(1).set_release(Some(release));
-    start_with_leader_3(&mut cluster);
-    ["a", "b", "c"].into_iter().for_each(|round| miss_writes(&mut cluster, round));
+    let stored = Stored::copy("0.4.0");
+    let mut cluster = Cluster::prepare(&with_snapshots(&[Z; 3]).log_elsewhere());
+    for (id, example) in [(1, "ensemble/1"), (2, "ensemble/2"), (3, "ensemble/2")] {
+        stored.give(example, cluster.node(id));
+    }
     let replaced = count_files(&cluster, 1, "./replaced/*");
     assert!(replaced > 0);
-    cluster.node_mut(1).stop();
-    cluster.node_mut(1).set_release(None);
-    ["d", "e"].into_iter().for_each(|round| miss_writes(&mut cluster, round));
+    cluster.start_all();
+    ["a", "b"].into_iter().for_each(|round| miss_writes(&mut cluster, round));
     assert_eq!(count_files(&cluster, 1, "./replaced/*"), replaced);
     let history = rescue(&cluster, 1);
-    for round in ["a", "b", "c", "d", "e"] {
-        assert!(history.contains(&format!("/logged-{round}/100")), "{round}");
+    assert!(history.contains("/second/container") && history.contains("/logged-b/100"));
+    // The oldest snapshot has a namesake in `replaced`, so its removal alone proves no job.
+    for round in ["c", "d"] {
+        shell(&cluster.node(1).version_dir(), JOB);
+        miss_writes(&mut cluster, round);
     }
-    shell(&cluster.node(1).version_dir(), JOB);
-    miss_writes(&mut cluster, "f");
     cluster.node_mut(1).stop();
     assert_eq!(count_files(&cluster, 1, "./replaced/*"), 0);
 }

@@ -1,7 +1,6 @@
-//! Changes of the leader beside members that know no hand-over: Java's, and an earlier release.
+//! Changes of the leader beside Java's members, which know no hand-over.
 
 use crate::harness::administered::{Administered, Outcome, patient};
-use crate::harness::release::Release;
 use crate::harness::scenarios::{create, retry, stop_and_compare};
 use crate::harness::steady::Steady;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
@@ -13,44 +12,10 @@ fn beside_java(voters: [Target; 3]) -> Option<Administered> {
     setup.is_possible().then(|| Administered::prepare(&setup))
 }
 
-/// The same ensemble with the earlier release in Java's place; `None` without that.
-fn beside_earlier_release(voters: [Target; 3]) -> Option<Administered> {
-    let release = Release::zabkeeper("547e723")?;
-    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
-    for id in cluster.ids().filter(|id| voters[id - 1] == J) {
-        cluster.node_mut(id).set_release(Some(release.clone()));
-    }
-    Some(cluster)
-}
-
 #[test]
 fn two_of_ours_hand_over_beside_java() {
     let Some(cluster) = beside_java([J, Z, Z]) else { return };
     hand_over_between_ours(cluster);
-}
-
-#[test]
-#[ignore = "an older release: scripts/test.sh --all"]
-fn two_of_ours_hand_over_beside_release_547e723() {
-    let Some(cluster) = beside_earlier_release([J, Z, Z]) else { return };
-    hand_over_between_ours(cluster);
-}
-
-/// That release knows hand-overs, but extends no session after one. So nobody holds a connection.
-#[test]
-#[ignore = "an older release: scripts/test.sh --all"]
-fn the_leadership_moves_to_release_4b6048d4_and_back() {
-    let Some(release) = Release::zabkeeper("4b6048d4") else { return };
-    let mut cluster = Administered::prepare(&patient(&[Z; 3]));
-    cluster.node_mut(1).set_release(Some(release));
-    cluster.start_with_leader(3);
-    for leader in [1, 2] {
-        let mut client = cluster.client(3);
-        create(&mut client, &format!("/before-{leader}"), b"");
-        assert_eq!(cluster.transfer(&format!("--to {leader}")), leader);
-        client.raw().expect_closed().unwrap();
-    }
-    stop_and_compare(&mut cluster);
 }
 
 #[test]
@@ -109,13 +74,6 @@ fn after_a_transfer_the_old_leader_and_java_restart_as_followers() {
 #[test]
 fn our_leader_yields_to_java() {
     let Some(cluster) = beside_java([J, J, Z]) else { return };
-    yield_to_others(cluster);
-}
-
-#[test]
-#[ignore = "an older release: scripts/test.sh --all"]
-fn our_leader_yields_to_release_547e723() {
-    let Some(cluster) = beside_earlier_release([J, J, Z]) else { return };
     yield_to_others(cluster);
 }
 

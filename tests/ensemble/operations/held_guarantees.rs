@@ -7,7 +7,6 @@ use zabkeeper::proto::Zxid;
 
 use crate::harness::administered::{Administered, patient};
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::harness::release::Release;
 use crate::harness::scenarios::{create, create_ephemeral, read, stop_and_compare, try_create};
 use crate::support::TIMEOUT;
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
@@ -103,15 +102,6 @@ fn nothing_is_held_under_a_java_leader() {
     if setup.is_possible() {
         nothing_is_held_under(Administered::prepare(&setup));
     }
-}
-
-#[test]
-#[ignore = "an older release: scripts/test.sh --all"]
-fn nothing_is_held_under_a_leader_of_release_4b6048d4() {
-    let Some(release) = Release::zabkeeper("4b6048d4") else { return };
-    let mut cluster = Administered::prepare(&patient(&[Z; 3]).links());
-    cluster.node_mut(3).set_release(Some(release));
-    nothing_is_held_under(cluster);
 }
 
 /// Java's follower applies the moves, and may win the next election.

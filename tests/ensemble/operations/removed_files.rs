@@ -2,11 +2,11 @@
 
 use crate::harness::administered::administered;
 use crate::harness::cluster::{Cluster, ClusterSetup};
-use crate::harness::release::Release;
 use crate::harness::scenarios::{
     assert_children, create, create_children, kill_all_and_start, send_create, shell,
     start_with_leader_3,
 };
+use crate::harness::stored::Stored;
 use crate::replication::failures::{WRITES, check};
 use crate::support::http::get;
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
@@ -206,17 +206,14 @@ fn fill_disks_and_remove_logs(cluster: &Cluster) {
     cluster.ids().for_each(|id| cluster.node(id).await_log("Cannot save the data again"));
 }
 
-/// Servers of 0.5.0 that have written `unsaved.ZXID`.
-fn start_unable_to_save(voters: &[Target]) -> Option<Cluster> {
-    let setup = ClusterSetup::new(voters).disks(8 << 20).log_elsewhere();
-    let release = Release::zabkeeper("5404bbbd").filter(|_| setup.is_possible())?;
-    let mut cluster = Cluster::prepare(&setup);
-    cluster.ids().for_each(|id| cluster.node_mut(id).set_release(Some(release.clone())));
-    cluster.start_all();
-    create_children(&mut cluster.node(1).session(), "/kept", 200);
-    cluster.await_same_logs(&Vec::from_iter(cluster.ids()));
-    fill_disks_and_remove_logs(&cluster);
-    Some(cluster)
+/// Stopped servers with these examples of 0.5.0, which has written `unsaved.ZXID` into most of them.
+fn with_files_of(servers: &[&str]) -> Cluster {
+    let stored = Stored::copy("0.5.0");
+    let cluster = Cluster::prepare(&ClusterSetup::new(&vec![Z; servers.len()]).log_elsewhere());
+    for (id, server) in cluster.ids().zip(servers) {
+        stored.give(&format!("unsaved-{server}"), cluster.node(id));
+    }
+    cluster
 }
 
 #[test]
@@ -243,12 +240,8 @@ fn servers_that_cannot_save_serve_on_and_try_again() {
 }
 
 #[test]
-#[ignore = "an older release: scripts/test.sh --all"]
 fn a_server_that_could_not_save_does_not_start_with_older_data() {
-    let Some(mut cluster) = start_unable_to_save(&[Z]) else { return };
-    assert_eq!(cluster.node_mut(1).stop().unwrap().code(), Some(1));
-    cluster.node_mut(1).set_release(None);
-    cluster.disk(1).resize(8 << 20);
+    let mut cluster = with_files_of(&["standalone/1"]);
     cluster.spawn(1);
     assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(1));
     cluster.node(1).await_log("to go on with the older data");
@@ -258,12 +251,8 @@ fn a_server_that_could_not_save_does_not_start_with_older_data() {
 }
 
 #[test]
-#[ignore = "an older release: scripts/test.sh --all"]
 fn members_that_could_not_save_elect_nobody_with_older_data() {
-    let Some(mut cluster) = start_unable_to_save(&[Z; 3]) else { return };
-    cluster.stop_all();
-    cluster.ids().for_each(|id| cluster.disk(id).resize(8 << 20));
-    cluster.ids().for_each(|id| cluster.node_mut(id).set_release(None));
+    let mut cluster = with_files_of(&["ensemble/1", "ensemble/2", "ensemble/3"]);
     cluster.ids().for_each(|id| cluster.spawn(id));
     for id in cluster.ids() {
         cluster.node(id).await_log("to go on with the older data");
@@ -276,14 +265,10 @@ fn members_that_could_not_save_elect_nobody_with_older_data() {
 }
 
 #[test]
-#[ignore = "an older release: scripts/test.sh --all"]
 fn a_member_that_could_not_save_gets_its_data_from_the_others() {
-    let Some(mut cluster) = start_unable_to_save(&[Z; 3]) else { return };
-    cluster.node_mut(1).kill();
-    cluster.node_mut(1).set_release(None);
-    cluster.ids().for_each(|id| cluster.disk(id).resize(8 << 20));
+    let mut cluster = with_files_of(&["ensemble/1", "others/2", "others/3"]);
     cluster.start_all();
-    assert_children(&cluster, "/kept", 200);
+    assert_children(&cluster, "/kept", 5);
     assert!(!shell(&cluster.node(1).version_dir(), "ls").contains("unsaved"));
 }
 

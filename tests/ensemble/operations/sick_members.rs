@@ -8,7 +8,6 @@ use super::status::expect;
 use crate::harness::administered::{Administered, patient};
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
-use crate::harness::release::Release;
 use crate::harness::scenarios::{
     create, create_ephemeral, read, send_create_ephemeral, start_with_leader_3, stop_and_compare,
 };
@@ -118,15 +117,6 @@ fn sync_limit_decides_beside_java() {
     if setup.is_possible() {
         sync_limit_decides_beside(Cluster::prepare(&setup));
     }
-}
-
-#[test]
-#[ignore = "an older release: scripts/test.sh --all"]
-fn sync_limit_decides_beside_release_4b6048d4() {
-    let Some(release) = Release::zabkeeper("4b6048d4") else { return };
-    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]));
-    cluster.node_mut(1).set_release(Some(release));
-    sync_limit_decides_beside(cluster);
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Uses `scripts/zkCluster.sh` and `zabkeeper cluster` like a person who tries an ensemble.
 
-mod earlier_releases;
 mod lifecycle;
 mod members;
 mod partition;

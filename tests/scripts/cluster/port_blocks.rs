@@ -9,17 +9,12 @@ use std::sync::Mutex;
 
 /// As in `src/lab/cluster/ports.rs`.
 const BLOCK_STARTS: Range<u16> = 10_000..30_000;
-pub const BLOCK_SIZE: u16 = 100;
+const BLOCK_SIZE: u16 = 100;
 
 #[derive(Default)]
 pub struct PortBlocks(Mutex<Vec<UdpSocket>>);
 
 impl PortBlocks {
-    /// Locks a block that nobody has locked, and returns its first port.
-    pub fn lock_any(&self) -> u16 {
-        BLOCK_STARTS.step_by(BLOCK_SIZE.into()).find(|first| self.lock(*first)).unwrap()
-    }
-
     /// Locks the blocks of the cluster in this directory, if there is one.
     pub fn lock_those_of(&self, dir: &Path) {
         for port in ports_of(dir).into_iter().filter(|port| BLOCK_STARTS.contains(port)) {
