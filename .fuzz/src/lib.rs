@@ -370,7 +370,7 @@ pub fn quorum_packet(data: &[u8]) {
     let Ok(packet) = QuorumPacket::decode(&mut Input::new(data, Limits::default())) else { return };
     let (traits, mut again) =
         (LearnerTraits::decode(packet.data.as_deref().unwrap_or_default()), Vec::new());
-    traits.encode(&mut again);
+    traits.inspect(|traits| traits.encode(&mut again));
     assert_eq!(LearnerTraits::decode(&again), traits);
     let decode = |it: &QuorumPacket| {
         Extension::decode(it.packet_type, it.zxid, it.data.as_deref().unwrap_or_default())

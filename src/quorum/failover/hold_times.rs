@@ -2,7 +2,7 @@
 //!
 //! A client counts its session's timeout from the end of its connection, so a hold starts that clock
 //! late. That is safe only if the next leader gives sessions the same time more. Java's leaders do
-//! not, nor do those of 0.2.0. So the leader, who knows its voters, tells each learner the limit.
+//! not. So the leader, who knows its voters, tells each learner the limit.
 //! `docs/internals/leader-change.md` has the whole argument.
 
 /// The longest holds in ms. With 0, connections are closed at once.
@@ -18,11 +18,11 @@ pub struct HoldTimes {
 
 impl HoldTimes {
     /// What is left of these times beside a voter. `hold_ms` is its `leaderChange.holdTime` if it knows
-    /// hand-overs, and `checks_moves` whether it would find out as a leader that moves are missing.
+    /// hand-overs.
     #[must_use]
-    pub fn beside(self, (hold_ms, checks_moves): (Option<i32>, bool)) -> HoldTimes {
+    pub fn beside(self, hold_ms: Option<i32>) -> HoldTimes {
         HoldTimes {
-            failure_ms: self.failure_ms.min(hold_ms.filter(|_| checks_moves).unwrap_or(0)),
+            failure_ms: self.failure_ms.min(hold_ms.unwrap_or(0)),
             hand_over_ms: self.hand_over_ms.min(hold_ms.unwrap_or(i32::MAX)),
             ..self
         }
@@ -39,9 +39,8 @@ mod tests {
         let check = |voter, failure_ms, hand_over_ms| {
             assert_eq!(own.beside(voter), HoldTimes { failure_ms, hand_over_ms, ..own });
         };
-        check((Some(5000), true), 2000, 2000);
-        check((Some(500), true), 500, 500);
-        check((Some(500), false), 0, 500);
-        check((None, false), 0, 2000);
+        check(Some(5000), 2000, 2000);
+        check(Some(500), 500, 500);
+        check(None, 0, 2000);
     }
 }

@@ -47,7 +47,7 @@ pub enum Cause {
 pub struct Follower {
     /// Its id.
     pub sid: ServerId,
-    /// `None` if it does not know hand-overs: Java's server, or an earlier release.
+    /// `None` if it does not know hand-overs: Java's server, or ours with `failover=java`.
     pub priority: Option<LeaderPriority>,
     /// Whether it is about to stop.
     pub is_stopping: bool,
@@ -91,7 +91,7 @@ pub enum Refusal {
     Unreached(ServerId),
     /// Only an election can move the leadership.
     #[error(
-        "Server {0} cannot be named: it and a quorum must be zabkeeper 0.2.0 or later, without \
+        "Server {0} cannot be named: it and a quorum must be zabkeeper, without \
          failover=java. Without a name, an election chooses another leader"
     )]
     CannotBeNamed(ServerId),

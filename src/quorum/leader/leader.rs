@@ -236,7 +236,7 @@ impl LearnerMaster for Leader {
 
     fn has_staying_quorum(&self) -> bool {
         let stays = |link: &&Arc<LearnerLink>| {
-            link.has_history() && !link.is_closed() && !link.failover().traits.is_stopping
+            link.has_history() && !link.is_closed() && !link.failover().is_stopping()
         };
         let followers = self.broadcast.forwarding_followers();
         let mut staying: BTreeSet<ServerId> =

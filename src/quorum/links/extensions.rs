@@ -1,8 +1,8 @@
 //! What zabkeeper adds to the packets between a leader and its learners.
 //! `docs/internals/extensions.md` has the layouts.
 //!
-//! A release only appends fields. So a reader ignores further bytes, and gets `None` for those of a later
-//! release than the sender's. Times are ms, and a negative one counts as 0.
+//! A release only appends fields. So a reader ignores further bytes. Times are ms, and a negative one
+//! counts as 0.
 
 use super::packet_stream::PacketType;
 use crate::common::config::LeaderPriority;
@@ -14,50 +14,41 @@ use crate::proto::quorum::QuorumPacket;
 use crate::proto::{Epoch, ServerId, SessionId, Zxid};
 
 /// What follows Java's fields in FOLLOWERINFO and OBSERVERINFO. Java's leaders do not read it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LearnerTraits {
-    /// Since 0.2.0, which knows hand-overs.
-    pub priority: Option<LeaderPriority>,
+    pub priority: LeaderPriority,
     pub is_stopping: bool,
-    /// Since 0.2.1: its `leaderChange.holdTime`.
-    pub hold_ms: Option<i32>,
+    /// Its `leaderChange.holdTime`.
+    pub hold_ms: i32,
     /// How much is left of `syncLimit` for a silent leader that it has left.
     pub old_leader_ms: i64,
-    pub current_epoch: Option<Epoch>,
-    /// Since 0.3.0, which knows `TryPorts`. See
-    /// [`vouches_for_moves`](crate::failover::role_memory::RoleMemory::vouches_for_moves).
-    pub vouches_for_moves: Option<bool>,
+    pub current_epoch: Epoch,
+    /// See [`vouches_for_moves`](crate::failover::role_memory::RoleMemory::vouches_for_moves).
+    pub vouches_for_moves: bool,
     pub answers_heartbeats: bool,
 }
 
 impl LearnerTraits {
-    pub fn decode(data: &[u8]) -> LearnerTraits {
-        let (mut input, mut traits) = (Input::unbounded(data), LearnerTraits::default());
-        let mut read = || {
-            traits.priority = Some(LeaderPriority::from_u8(input.read_u8().ok()?)?);
-            traits.is_stopping = input.read_bool().ok()?;
-            traits.hold_ms = Some(input.read_i32().ok()?.max(0));
-            let old_leader_ms = read_ms(&mut input).ok()?;
-            traits.current_epoch = Some(Epoch(input.read_i64().ok()?));
-            traits.old_leader_ms = old_leader_ms;
-            traits.vouches_for_moves = Some(input.read_bool().ok()?);
-            input.read_bool().ok()
-        };
-        traits.answers_heartbeats = read() == Some(true);
-        traits
+    /// `None` for a learner without the quick failover: Java's, or ours with `failover=java`.
+    pub fn decode(data: &[u8]) -> Option<LearnerTraits> {
+        let input = &mut Input::unbounded(data);
+        Some(LearnerTraits {
+            priority: LeaderPriority::from_u8(input.read_u8().ok()?)?,
+            is_stopping: input.read_bool().ok()?,
+            hold_ms: input.read_i32().ok()?.max(0),
+            old_leader_ms: read_ms(input).ok()?,
+            current_epoch: Epoch(input.read_i64().ok()?),
+            vouches_for_moves: input.read_bool().ok()?,
+            answers_heartbeats: input.read_bool().ok()?,
+        })
     }
 
-    /// Appends the fields up to the first missing one.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        let Some(priority) = self.priority else { return };
-        out.extend([priority as u8, self.is_stopping.into()]);
-        let Some(hold_ms) = self.hold_ms else { return };
-        out.put_i32(hold_ms);
-        let Some(epoch) = self.current_epoch else { return };
+        out.extend([self.priority as u8, self.is_stopping.into()]);
+        out.put_i32(self.hold_ms);
         put_ms(out, self.old_leader_ms);
-        out.put_i64(epoch.0);
-        let Some(vouches) = self.vouches_for_moves else { return };
-        out.extend([vouches, self.answers_heartbeats].map(u8::from));
+        out.put_i64(self.current_epoch.0);
+        out.extend([self.vouches_for_moves, self.answers_heartbeats].map(u8::from));
     }
 }
 
@@ -104,7 +95,7 @@ pub enum Extension {
     Reached(ServerId),
     /// From a leader: hold the clients, and wait this long for their requests in flight.
     Pause {
-        timeout_ms: Option<i64>,
+        timeout_ms: i64,
     },
     /// The answer, when nothing is in flight.
     Paused {
@@ -120,8 +111,7 @@ pub enum Extension {
     HoldTimes(HoldTimes),
     /// From a learner: the connections that it has kept, each with the move of its session to it.
     KeptSessions(Vec<(SessionId, Zxid)>),
-    /// `None` from 0.2.1, whose leader goes on answering when it is replaced.
-    Heartbeat(Option<Heartbeat>),
+    Heartbeat(Heartbeat),
     HeartbeatAck(HeartbeatAck),
 }
 
@@ -141,30 +131,29 @@ impl Extension {
                 Self::TryPorts(read_all(input, |it| it.read_i64().map(ServerId))?)
             }
             PacketType::Reached => Self::Reached(ServerId(input.read_i64()?)),
-            PacketType::Pause => Self::Pause { timeout_ms: read_ms(input).ok() },
+            PacketType::Pause => Self::Pause { timeout_ms: read_ms(input)? },
             PacketType::Paused => Self::Paused { is_stopping: input.read_bool()? },
             PacketType::NextLeader => Self::NextLeader {
                 next: ServerId(input.read_i64()?),
                 last: zxid,
-                by_operator: input.read_bool().is_ok_and(|it| it),
+                by_operator: input.read_bool()?,
             },
             PacketType::HoldTimes => Self::HoldTimes(HoldTimes {
                 failure_ms: input.read_i32()?.max(0),
                 hand_over_ms: input.read_i32()?.max(0),
-                has_all_moves: input.read_bool().is_ok_and(|it| it),
+                has_all_moves: input.read_bool()?,
             }),
             PacketType::KeptSessions => Self::KeptSessions(read_all(input, |it| {
                 Ok((SessionId(it.read_i64()?), Zxid(it.read_i64()?)))
             })?),
-            PacketType::Heartbeat if data.len() <= 4 => Self::Heartbeat(None),
-            PacketType::Heartbeat => Self::Heartbeat(Some(Heartbeat {
+            PacketType::Heartbeat => Self::Heartbeat(Heartbeat {
                 silence_ms: read_ms(input)?,
                 sent_ms: ElapsedMs(input.read_i64()?),
                 round_trip_ms: read_ms(input)?,
                 may_replace: input.read_bool()?,
                 suspends: input.read_bool()?,
                 members: read_sids(input)?,
-            })),
+            }),
             PacketType::HeartbeatAck => Self::HeartbeatAck(HeartbeatAck {
                 sent_ms: ElapsedMs(input.read_i64()?),
                 heard_after_ms: read_ms(input)?,
@@ -195,7 +184,7 @@ impl Extension {
                 PacketType::Reached
             }
             Self::Pause { timeout_ms } => {
-                timeout_ms.iter().for_each(|ms| put_ms(&mut out, *ms));
+                put_ms(&mut out, *timeout_ms);
                 PacketType::Pause
             }
             Self::Paused { is_stopping } => {
@@ -218,8 +207,7 @@ impl Extension {
                 claims.iter().flat_map(|(id, zxid)| [id.0, zxid.0]).for_each(|it| out.put_i64(it));
                 PacketType::KeptSessions
             }
-            Self::Heartbeat(None) => PacketType::Heartbeat,
-            Self::Heartbeat(Some(beat)) => {
+            Self::Heartbeat(beat) => {
                 put_ms(&mut out, beat.silence_ms);
                 out.put_i64(beat.sent_ms.0);
                 put_ms(&mut out, beat.round_trip_ms);

@@ -10,8 +10,8 @@ use crate::proto::ServerId;
 
 #[derive(Debug, Clone, Default)]
 pub struct FailoverState {
-    /// What it has said of itself.
-    pub traits: LearnerTraits,
+    /// What it has said of itself, if it has the quick failover.
+    pub traits: Option<LearnerTraits>,
     /// Set from UPTODATE on.
     pub is_serving: bool,
     /// Whether it is told how long it may hold its clients.
@@ -30,7 +30,7 @@ pub struct FailoverState {
 
 /// The ways in which that state changes.
 pub(crate) enum Change {
-    Introduced(LearnerTraits),
+    Introduced(Option<LearnerTraits>),
     GetsHoldTimes,
     MayHoldUntil(u64),
     Serving,
@@ -57,30 +57,37 @@ impl FailoverState {
             Change::Reached(sid) => _ = self.reached.insert(sid),
             Change::ReachedByLeader => self.is_reached_by_leader = true,
             Change::Paused { is_stopping } => {
-                (self.is_paused, self.traits.is_stopping) = (true, is_stopping)
+                self.is_paused = true;
+                self.traits = self.traits.map(|traits| LearnerTraits { is_stopping, ..traits });
             }
         }
     }
 
     /// Whether it takes part in a hand-over now.
     pub fn hands_over(&self) -> bool {
-        self.is_serving && self.traits.priority.is_some()
+        self.is_serving && self.traits.is_some()
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.traits.is_some_and(|it| it.is_stopping)
+    }
+
+    pub fn vouches_for_moves(&self) -> bool {
+        self.traits.is_some_and(|it| it.vouches_for_moves)
     }
 
     /// Whether it may hold its clients after a failure, if `answered` is its last answer to a probe.
     pub fn may_hold(&self, answered: u64) -> bool {
-        // 0.2.0 holds by its own setting, and cannot be told otherwise.
-        let decides_alone = self.traits.priority.is_some() && self.traits.hold_ms.is_none();
-        decides_alone || !self.is_serving || answered < self.may_hold_until_probe
+        !self.is_serving || answered < self.may_hold_until_probe
     }
 
     pub fn gets_heartbeats(&self) -> bool {
-        self.is_serving && self.traits.answers_heartbeats
+        self.is_serving && self.traits.is_some_and(|it| it.answers_heartbeats)
     }
 
     /// What it contributes to the leader's lease.
     pub fn confirmed(&self, now_ms: ElapsedMs) -> Option<Confirmed> {
-        if self.is_serving && !self.traits.answers_heartbeats {
+        if self.is_serving && !self.gets_heartbeats() {
             // It never leaves early.
             return Some(Confirmed { heartbeat_ms: now_ms, heard_ms: now_ms });
         }
@@ -91,23 +98,19 @@ impl FailoverState {
     /// Whether it would stop answering clients together with its leader, or answers none yet.
     pub fn can_suspend(&self) -> bool {
         !self.is_serving
-            || (self.traits.answers_heartbeats && self.last_ack.is_none_or(|it| it.can_suspend))
+            || (self.gets_heartbeats() && self.last_ack.is_none_or(|it| it.can_suspend))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::config::LeaderPriority;
 
     #[test]
     fn a_learner_may_hold_until_it_has_confirmed_the_opposite() {
         let java = FailoverState { is_serving: true, ..FailoverState::default() };
         assert!(!java.may_hold(0));
         let mut state = java;
-        state.traits.priority = Some(LeaderPriority::Normal);
-        assert!(state.may_hold(9), "0.2.0 is never told");
-        state.traits.hold_ms = Some(2000);
         state.may_hold_until_probe = 9;
         assert!(state.may_hold(8) && !state.may_hold(9));
     }

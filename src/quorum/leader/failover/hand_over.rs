@@ -164,7 +164,7 @@ impl RunningHandOver {
         for link in &links {
             link.note(Change::TriesPorts);
             link.ask(self.probe);
-            if link.failover().traits.vouches_for_moves.is_some() {
+            if link.failover().traits.is_some() {
                 link.tell(&Extension::TryPorts(sids.clone()));
             }
         }
@@ -260,7 +260,7 @@ fn is_reached(leader: &Leader, candidate: &LearnerLink, probe: u64) -> bool {
     let mut links = leader.learners.followers();
     links.retain(|link| {
         let state = link.failover();
-        let was_asked = link.sid() != sid && state.traits.vouches_for_moves.is_some();
+        let was_asked = link.sid() != sid && state.traits.is_some();
         link.sid_probe().answered() >= probe && (!was_asked || state.reached.contains(&sid))
     });
     let own = state.is_reached_by_leader.then(|| peer.my_id());
@@ -294,9 +294,8 @@ fn followers(leader: &Leader, probe: u64) -> Vec<Follower> {
             sid: link.sid(),
             priority: state
                 .traits
-                .priority
-                .map(|it| settled(it, link.sid(), state.healthy_since_ms)),
-            is_stopping: state.traits.is_stopping,
+                .map(|it| settled(it.priority, link.sid(), state.healthy_since_ms)),
+            is_stopping: state.is_stopping(),
             is_reached: is_reached(leader, link, probe),
             has_all: link.has_acknowledged_all(last),
         })

@@ -55,7 +55,7 @@ impl Paused {
 impl Learners {
     /// Asks those learners to hold their clients that know how.
     pub(crate) fn pause(&self, timeout_ms: i64) -> PausingLearners {
-        PausingLearners(self.send_to_ours(&Extension::Pause { timeout_ms: Some(timeout_ms) }))
+        PausingLearners(self.send_to_ours(&Extension::Pause { timeout_ms }))
     }
 
     /// Tells them who leads next, and waits until they have left. `last` is the last proposal.

@@ -127,7 +127,7 @@ fn beat(leader: &Leader, failover: &LeaderFailover, may_replace: bool) {
                 && !peer.membership().quorum().has_quorum(&both, OracleSays::Nothing),
             members: members.clone(),
         };
-        link.tell(&Extension::Heartbeat(Some(beat)));
+        link.tell(&Extension::Heartbeat(beat));
     }
 }
 

@@ -30,7 +30,7 @@ struct State {
     own: Option<HoldTimes>,
     /// The voters that have joined this epoch, even if they have left. No other voter can
     /// win the next election.
-    voters: BTreeMap<ServerId, LearnerTraits>,
+    voters: BTreeMap<ServerId, Option<LearnerTraits>>,
     /// Set while the followers could not replace their leader quickly.
     is_leader_needed: bool,
     /// The voters that have left or still synchronise, and know that they may not hold clients.
@@ -41,9 +41,7 @@ struct State {
 
 impl State {
     fn times(&self) -> Option<HoldTimes> {
-        let allows = |it: &LearnerTraits| {
-            (it.priority.map(|_| it.hold_ms.unwrap_or(0)), it.vouches_for_moves.is_some())
-        };
+        let allows = |traits: &Option<LearnerTraits>| traits.map(|it| it.hold_ms);
         let times = self.voters.values().map(allows).fold(self.own?, HoldTimes::beside);
         Some(if self.is_leader_needed { HoldTimes { failure_ms: 0, ..times } } else { times })
     }
@@ -69,7 +67,7 @@ impl Holds {
     }
 
     /// Called when a voter has introduced itself.
-    pub(crate) fn note_voter(&self, sid: ServerId, traits: LearnerTraits) {
+    pub(crate) fn note_voter(&self, sid: ServerId, traits: Option<LearnerTraits>) {
         self.change_holds(|holds| {
             holds.voters.insert(sid, traits);
             holds.absent_without_hold.remove(&sid);
@@ -81,7 +79,7 @@ impl Holds {
     /// whether it is a voter that cannot hold clients before it has synchronised.
     pub(crate) fn note_synchronising(&self, link: &LearnerLink) -> bool {
         let (mut holds, sid) = (self.state.lock(), link.sid());
-        let vouches = link.failover().traits.vouches_for_moves == Some(true);
+        let vouches = link.failover().vouches_for_moves();
         // Another connection with this id may have the permission, or may have had it meanwhile.
         let is_only = self
             .learners
@@ -105,7 +103,7 @@ impl Holds {
         }
         holds.absent_without_hold.remove(&link.sid());
         link.note(Change::GetsHoldTimes);
-        if link.failover().traits.vouches_for_moves == Some(true) {
+        if link.failover().vouches_for_moves() {
             link.note(Change::MayHoldUntil(u64::MAX)); // By the permission of its last role.
         }
         self.queue_hold_times(&holds, link);
@@ -145,17 +143,17 @@ impl Holds {
 
     /// Whether each voter of this epoch so far vouches for the moves of the last one.
     pub(crate) fn do_all_voters_vouch(&self) -> bool {
-        self.state.lock().voters.values().all(|it| it.vouches_for_moves == Some(true))
+        self.state.lock().voters.values().all(|it| it.is_some_and(|it| it.vouches_for_moves))
     }
 
     /// The longest time for which a voter of this epoch has said that its last leader may have followers.
     pub(crate) fn old_leader_ms(&self) -> i64 {
-        self.state.lock().voters.values().map(|it| it.old_leader_ms).fold(0, i64::max)
+        self.state.lock().voters.values().flatten().map(|it| it.old_leader_ms).fold(0, i64::max)
     }
 
     /// Whether all learners stop answering together with this server, also voters that are away.
     pub(crate) fn can_all_suspend(&self) -> bool {
-        self.state.lock().voters.values().all(|it| it.answers_heartbeats)
+        self.state.lock().voters.values().all(|it| it.is_some_and(|it| it.answers_heartbeats))
             && self.learners.all().iter().all(|link| link.failover().can_suspend())
     }
 
@@ -165,11 +163,8 @@ impl Holds {
     }
 
     fn queue_hold_times(&self, holds: &State, link: &LearnerLink) {
-        let Some(mut times) = holds.times() else { return };
+        let Some(times) = holds.times() else { return };
         let state = link.failover();
-        if state.traits.vouches_for_moves.is_none() {
-            times.failure_ms = 0; // 0.2.1 would keep connections under a leader that lacks moves.
-        }
         let is_withdrawn = times.failure_ms == 0 && state.may_hold_until_probe == u64::MAX;
         if is_withdrawn {
             link.note(Change::MayHoldUntil(self.learners.next_link_id()));

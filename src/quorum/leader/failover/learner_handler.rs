@@ -39,7 +39,7 @@ impl HandlerFailover {
     /// Called for a learner that will refuse `epoch`, because it has `promised` a later one. The leader then
     /// raises its epoch, unless the later one has begun: such data may be another ensemble's.
     pub(crate) fn on_later_epoch(&self, promised: Epoch, epoch: Epoch) {
-        let never_began = self.link.failover().traits.current_epoch.is_some_and(|it| it <= epoch);
+        let never_began = self.link.failover().traits.is_some_and(|it| it.current_epoch <= epoch);
         let is_member = self.master.peer().membership().is_member(self.link.sid());
         if never_began && is_member && promised.0 - epoch.0 <= EPOCHS_AHEAD_MAX {
             self.master.peer().note_promised_epoch(promised);
@@ -57,11 +57,11 @@ impl HandlerFailover {
         peer.limit_retransmission_pauses(wire);
         // The last leader may be stopping, and ends once it has UPTODATE. It has to stay until the others are a
         // quorum without it, because Java's servers join only a leader that a quorum follows.
-        if traits.is_stopping {
+        if traits.is_some_and(|it| it.is_stopping) {
             let may_go = || self.link.is_closed() || self.master.has_staying_quorum();
             peer.progress().wait_until(stop_timeout(peer), may_go);
         }
-        if traits.hold_ms.is_some() {
+        if traits.is_some() {
             self.master.holds().tell_hold_times(&self.link);
         }
     }

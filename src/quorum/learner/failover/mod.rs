@@ -87,12 +87,12 @@ impl<'a> LearnerFailover<'a> {
         let (peer, memory) = (self.peer, self.peer.memory());
         let replaced = memory.replaced_leader();
         LearnerTraits {
-            priority: Some(peer.leader_priority()),
+            priority: peer.leader_priority(),
             is_stopping: peer.server_slot().is_stopping(),
-            hold_ms: Some(peer.settings().maintenance.hold_time_ms),
-            current_epoch: Some(peer.epochs().current_epoch()),
+            hold_ms: peer.settings().maintenance.hold_time_ms,
+            current_epoch: peer.epochs().current_epoch(),
             old_leader_ms: replaced.map_or(0, |it| it.until_ms - time::elapsed_ms()).max(0),
-            vouches_for_moves: Some(memory.vouches_for_moves()),
+            vouches_for_moves: memory.vouches_for_moves(),
             answers_heartbeats: peer.times().silence_ms > 0,
         }
     }
@@ -138,22 +138,19 @@ impl<'a> LearnerFailover<'a> {
     ) -> io::Result<Option<Outcome>> {
         let peer = self.peer;
         match (extension, server) {
-            (Extension::HoldTimes(mut times), server) => {
-                // A designated leader has all proposals of the last one, but 0.2.1 does not say so.
-                times.has_all_moves |= peer.state().current_vote().is_designated();
+            (Extension::HoldTimes(times), server) => {
                 self.hold_times = Some(times);
                 if let Some(observers) = server.and_then(|it| it.observers()) {
                     observers.allow_hold_in_hand_overs(times);
                 }
             }
-            (Extension::Heartbeat(None), _) => {}
-            (Extension::Heartbeat(Some(beat)), Some(server)) => {
+            (Extension::Heartbeat(beat), Some(server)) => {
                 self.silence.on_heartbeat(&beat, wire, self.read_ms)?;
                 // The observers of this server have to stop answering when it does.
                 let beat = Heartbeat { sent_ms: self.read_ms, may_replace: false, ..beat };
                 let links = server.observers().into_iter().flat_map(|it| it.learners.all());
                 for link in links.filter(|link| link.failover().gets_heartbeats()) {
-                    link.tell(&Extension::Heartbeat(Some(beat.clone())));
+                    link.tell(&Extension::Heartbeat(beat.clone()));
                 }
             }
             (Extension::TryPorts(sids), Some(server)) => {
@@ -165,7 +162,6 @@ impl<'a> LearnerFailover<'a> {
             }
             (Extension::Pause { timeout_ms }, Some(server)) if self.paused.is_none() => {
                 peer.expect_followers(self.is_follower);
-                let timeout_ms = timeout_ms.unwrap_or_else(|| peer.times().pause_ms(true));
                 let times = self.hold_times.unwrap_or_default();
                 self.paused = Some(hand_over::pause(peer, server, times, timeout_ms)?);
             }

@@ -170,7 +170,7 @@ impl Monitor {
         }
         let extension =
             Extension::decode(packet.packet_type, packet.zxid, packet.data.unwrap_or_default());
-        if matches!(extension, Ok(Some(Extension::Heartbeat(Some(beat)))) if beat.may_replace) {
+        if matches!(extension, Ok(Some(Extension::Heartbeat(beat))) if beat.may_replace) {
             self.silences.on_permission(to.1);
         }
         let leader = (port == Port::Quorum).then_some(sender);
