@@ -204,8 +204,7 @@ install_docs() { # DIRECTORY DOCS PATH_OF_THE_SCRIPTS
   done < <(manual_files)
 }
 
-# Without the pointer at the index's old name, which the index itself takes in a package.
-manual_files() { (cd "$top" && find ./*.md docs -type f ! -name index.md -printf '%p\0' | sed -z 's,^\./,,'); }
+manual_files() { (cd "$top" && find ./*.md docs -type f -printf '%p\0' | sed -z 's,^\./,,'); }
 
 packaged_path() { # FILE DOCS
   case "$1" in
@@ -329,8 +328,10 @@ make_debian_packages() {
   gzip -9 -n "$tree"/usr/share/man/man1/*.1
   install -D -m 644 -t "$tree/usr/share/doc/zookeeper/conf" \
     "$top"/conf/{grafana-dashboard.json,prometheus-alerts.yml}
-  # zoo.cfg names pages by their old paths: if it changed, dpkg would stop to ask all who have edited theirs.
   install_docs "$tree/usr/share/doc/zookeeper" . /usr/share/zookeeper/bin
+  # zoo.cfg has these names. If it changed, dpkg would stop an upgrade to ask all who have edited theirs.
+  ln -s reference/options.md "$tree/usr/share/doc/zookeeper/CONFIGURATION.md"
+  ln -s index.md "$tree/usr/share/doc/zookeeper/OPERATIONS.md"
   gzip -9 -n <"$stage/LICENSE-THIRD-PARTY" >"$tree/usr/share/doc/zookeeper/LICENSE-THIRD-PARTY.gz"
   depends="adduser, libc6 (>= $(needed_glibc "$binary")), libgcc-s1"
   [[ $(other_libraries "$binary") != *libcrypto* ]] || depends+=", libssl3 | libssl3t64"

@@ -146,7 +146,7 @@ fn outcome(old: i64, answer: &Answer) -> Result<(i64, i64), String> {
 
 fn cannot_hand_over(old: i64) -> String {
     format!(
-        "Server {old} leads, and cannot hand over: it is Java's ZooKeeper, or zabkeeper 0.1.0. \
+        "Server {old} leads, and cannot hand over: it is Java's ZooKeeper. \
          Restart it instead, if `zabkeeper status --can-stop {old}` allows that. The others \
          then elect a leader, and zabkeeper's members keep their idle clients."
     )

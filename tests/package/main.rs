@@ -80,7 +80,6 @@ fn check_manual(home: &Path, docs: &str) {
     let read = |page: PathBuf| fs::read_to_string(page).unwrap();
     assert!(read(home.join(docs).join("index.md")).starts_with("# The zabkeeper manual\n"));
     assert!(read(home.join("README.md")).starts_with("# zabkeeper\n"));
-    assert!(read(home.join(docs).join("OPERATIONS.md")).contains("](index.md#operate)"));
     for page in ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"] {
         assert!(home.join(page).exists(), "{page}");
     }

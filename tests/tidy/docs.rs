@@ -26,19 +26,6 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
     ("anew", "again"),
 ];
 
-/// Paths that the binaries, sample files or chart of earlier releases name. Each keeps a pointer.
-const MOVED: [&str; 9] = [
-    "docs/BENCHMARK.md",
-    "docs/COMPARE.md",
-    "docs/CONFIGURATION.md",
-    "docs/DEVIATIONS.md",
-    "docs/KUBERNETES.md",
-    "docs/MONITORING.md",
-    "docs/OPERATIONS.md",
-    "docs/TOOLS.md",
-    "docs/index.md",
-];
-
 /// All text files but recorded ones: the path from the root, and the text.
 fn texts() -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
@@ -46,7 +33,10 @@ fn texts() -> Vec<(PathBuf, String)> {
     let read = |path: PathBuf| {
         Some((path.strip_prefix(root()).unwrap().to_owned(), fs::read_to_string(&path).ok()?))
     };
-    let is_written = |path: &Path| !path.starts_with("tests/golden") && path != Path::new(file!());
+    let is_written = |path: &Path| {
+        let is_stored = path.starts_with("tests/stored") && path.components().count() > 3;
+        !path.starts_with("tests/golden") && !is_stored && path != Path::new(file!())
+    };
     files.into_iter().filter_map(read).filter(|(path, _)| is_written(path)).collect()
 }
 
@@ -104,20 +94,12 @@ fn pages_that_any_file_names_exist() {
                 found.get(2).is_none_or(|anchor| anchors(&page).contains(anchor.as_str()))
             };
             let exists = fs::read_to_string(root().join(&found[1])).is_ok_and(has_anchor);
-            if !exists || MOVED.contains(&&found[1]) {
+            if !exists {
                 findings.push(format!("{}: {}", path.display(), &found[0]));
             }
         }
     }
-    report("pages or headings that do not exist, or have moved", &findings);
-}
-
-#[test]
-fn paths_that_releases_print_point_to_the_new_pages() {
-    for path in MOVED {
-        let text = fs::read_to_string(root().join(path)).expect(path);
-        assert!(text.starts_with("This page has moved to [") && text.len() < 300, "{path}");
-    }
+    report("pages or headings that do not exist", &findings);
 }
 
 #[test]
@@ -126,7 +108,7 @@ fn the_index_lists_every_page() {
     let is_missing = |page: &str| page != "README.md" && !index.contains(&format!("]({page})"));
     let pages = texts().into_iter().map(|(path, _)| path.display().to_string());
     let missing: Vec<String> = pages
-        .filter(|path| path.ends_with(".md") && !MOVED.contains(&path.as_str()))
+        .filter(|path| path.ends_with(".md"))
         .filter(|path| path.strip_prefix("docs/").is_some_and(is_missing))
         .collect();
     report("pages that docs/README.md lacks", &missing);

@@ -145,7 +145,7 @@ fn usual_address(own: &HostPort, ensemble: &Ensemble) -> Option<HostPort> {
 }
 
 /// Where ports are forwarded, another server may answer at the number that a member knows.
-/// Most ensembles have the same ids, so the `instance` must fit too. Java and older releases have none.
+/// Most ensembles have the same ids, so the `instance` must fit too. Java has none.
 fn checked(
     client: AdminClient,
     id: Option<ServerId>,

@@ -9,7 +9,7 @@ use crate::common::net::host_and_port::client_address;
 use crate::common::net::net_utils::HostPort;
 use crate::proto::ServerId;
 
-/// What a zabkeeper tells from version 0.3.0 on.
+/// What a zabkeeper tells, and Java does not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdminFacts {
     pub id: ServerId,
@@ -29,7 +29,7 @@ pub struct AdminListener {
     pub takes_tls: bool,
     /// `admin.commandURL`.
     pub command_url: String,
-    /// Tells it from every other admin server, which may have the same id and port. From 0.4.0 on.
+    /// Tells it from every other admin server, which may have the same id and port.
     pub instance: Option<String>,
 }
 
