@@ -219,7 +219,7 @@ fn syntax() -> Command {
             Some(_) => command,
             None => command.after_help(format!("zabkeeper {name} --help has all of its options.")),
         };
-        command.bin_name(format!("zabkeeper {name}")).about(*about)
+        command.bin_name(format!("zabkeeper {name}")).about(*about).display_order(0)
     });
     Command::new("zabkeeper").about(ABOUT).after_help(AFTER_HELP).subcommands(subcommands)
 }
