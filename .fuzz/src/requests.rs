@@ -301,6 +301,7 @@ pub fn run(choices: &[u8], lag: usize) -> Outcome {
                 limits: ReplyLimits { multi: 1 << 20, listing: 4 << 20, ..ReplyLimits::default() },
                 watches_set: 0,
                 children: None,
+                has_hash_order: false,
             };
             process_read(&context, &body, &mut Vec::new(), &mut |_, _| {});
         }
