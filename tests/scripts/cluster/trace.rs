@@ -65,6 +65,12 @@ fn a_trace_shows_the_election_and_writes_without_values_or_passwords() {
         ["server 1 starts", &leads, "op=create ", "server 1 is stopped", "server 1 is killed"];
     assert!(marks.map(|mark| svg.find(mark).expect(mark)).is_sorted(), "{svg}");
     assert_eq!(svg.matches(" -&gt; ").count(), lines.len());
+    let mark = |svg: &str| Some(svg.split_once(&leads)?.0.rsplit('>').next()?.to_owned());
+    for id in 1..=3 {
+        cluster.expect(&format!("trace {id} --diagram one.svg"), 0);
+        let of_one = fs::read_to_string(cluster.home.path().join("one.svg")).unwrap();
+        assert_eq!(mark(&of_one), mark(&svg), "the time of the election, with server {id}");
+    }
     assert!(svg.matches(">2</text>").count() >= lines.len().div_ceil(25), "{svg}");
 }
 
@@ -85,11 +91,19 @@ fn a_running_cluster_is_followed_and_strange_bytes_are_named_and_passed_on() {
     cluster.run("kill 1");
     let port = cell(&table, "1", "quorum");
     let node = TcpListener::bind(format!("127.1.0.1:{port}")).unwrap();
+    // A probe of the port, as by a member's page, leaves nothing in the trace.
+    let earlier = cluster.expect("trace --json", 0).len();
+    let probe = TcpStream::connect(format!("127.1.0.2:{port}")).unwrap().local_addr().unwrap();
+    node.accept().unwrap().0.read_to_end(&mut Vec::new()).unwrap();
     TcpStream::connect(format!("127.1.0.2:{port}")).unwrap().write_all(b"not a packet").unwrap();
     await_text("2 -> 1 quorum   UNDECODED bytes=12", shown);
     let mut received = String::new();
     node.accept().unwrap().0.read_to_string(&mut received).unwrap();
     assert_eq!(received, "not a packet");
+    let later = cluster.expect("trace --json", 0).split_off(earlier);
+    let mut lines = later.lines().map(|line| line.parse::<Value>().unwrap());
+    let of_probe = lines.find(|line| line["connection"] == probe.port());
+    assert!(of_probe.is_none_or(|line| line["type"] != "CLOSE"), "{later}");
 
     cluster.expect("trace --off", 0);
     cluster.expect("cli create /later", 0);

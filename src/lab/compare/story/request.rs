@@ -52,7 +52,7 @@ const VERBS: [Verb; 19] = [
     Verb("setAcl [-s] [-v VERSION] [-R] PATH ACL", &[flag("s"), value("v"), flag("R")], 2..=2),
     Verb("addauth SCHEME AUTH", &[], 2..=2),
     Verb("whoami", &[], 0..=0),
-    Verb("connect", &[], 0..=0),
+    Verb("connect alone; only a client with a name chooses its servers", &[], 0..=0),
     Verb("close", &[], 0..=0),
 ];
 /// Only for a part of a multi.
