@@ -42,8 +42,7 @@ mod txn_records;
 mod txn_text;
 
 use zabkeeper_base::{common, jute, proto};
-use zabkeeper_net::client;
-use zabkeeper_net::shell::{self, default_parser};
+use zabkeeper_net::{client, shell};
 use zabkeeper_store::{persistence, tree};
 
 use std::ffi::OsString;

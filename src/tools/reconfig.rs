@@ -8,13 +8,13 @@ use serde_json::{Map, Value, json};
 
 use super::ToolError;
 use super::connection::{ConnectionArgs, Servers, ignored_part};
-use super::default_parser::{self, CliOption, CommandLine};
 use super::output::Output;
 use super::reconfig_options::{self, OptionError};
 use crate::client::ClientError;
 use crate::common::os::exit_code::ExitCode;
 use crate::proto::Code;
 use crate::proto::messages::ReconfigRequest;
+use crate::shell::default_parser::{self, CliOption, CommandLine};
 use crate::tree::quotas::CONFIG_NODE;
 
 pub(super) const USAGE: &str = "\

@@ -7,13 +7,13 @@ use std::path::Path;
 use std::time::Instant;
 
 use super::ToolError;
-use super::default_parser::{self, CliOption};
 use super::output::Output;
 use super::scanner::Scanner;
 use super::snapshot_file::{SnapshotFile, Step, walk};
 use crate::common::os::exit_code::ExitCode;
 use crate::common::text::java_number;
 use crate::common::text::order::compare_strings;
+use crate::shell::default_parser::{self, CliOption};
 use crate::tree::DataTree;
 
 pub(super) const HELP: &str = "\

@@ -11,7 +11,6 @@ use std::io::BufRead;
 use std::path::Path;
 
 use super::ToolError;
-use super::default_parser::{self, CliOption};
 use super::log_chopper::{chop, chop_hint};
 use super::new_file::NewFile;
 use super::output::Output;
@@ -23,6 +22,7 @@ use crate::common::text::java_number;
 use crate::jute::{Input, Jute};
 use crate::persistence::RawRecord;
 use crate::proto::{TxnHeader, TxnLogEntry, Zxid};
+use crate::shell::default_parser::{self, CliOption};
 
 const USAGE: &str = "\
 usage: TxnLogToolkit [-dhrvc] <txn_log_file_name> (-z <zxid>)

@@ -9,8 +9,8 @@ use super::nodes::{acl, path, version};
 use super::report::Format;
 use super::subtree::{self, Skipped};
 use super::texts;
-use crate::default_parser::CommandLine;
 use crate::proto::{Acl, ClientInfo, Code};
+use crate::shell::default_parser::CommandLine;
 use crate::shell::words::permissions;
 
 /// `GetAclCommand`

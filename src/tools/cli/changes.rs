@@ -5,8 +5,8 @@
 //! as in ZooKeeper 3.4.
 
 use crate::common::text::java_number::parse_int;
-use crate::default_parser::CommandLine;
 use crate::reconfig_options::REPEAT_ADVICE;
+use crate::shell::default_parser::CommandLine;
 
 /// A command that changes data.
 pub(super) struct Change {

@@ -7,7 +7,7 @@ use super::command_line::MyCommandOptions;
 use super::context::Context;
 use super::failure::Failure;
 use super::{acls, ensemble, nodes, quota_commands, watches};
-use crate::default_parser::{self, CliOption, CommandLine, flag, value};
+use crate::shell::default_parser::{self, CliOption, CommandLine, flag, value};
 
 /// A command that needs a session.
 pub(super) struct Command {

@@ -7,10 +7,10 @@ use super::report::{Format, Stream};
 use crate::common::config::QuorumServer;
 use crate::common::hash_order;
 use crate::common::text::properties;
-use crate::default_parser::CommandLine;
 use crate::proto::messages::ReconfigRequest;
 use crate::proto::{Code, ServerId};
 use crate::reconfig_options::{self, OptionError};
+use crate::shell::default_parser::CommandLine;
 
 /// `CloseCommand`
 pub(super) fn close(_: &CommandLine, context: &mut Context<'_>) -> Result<(), Failure> {

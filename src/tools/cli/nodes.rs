@@ -9,9 +9,9 @@ use super::report::{Encoding, Format};
 use super::zoo_keeper::ZooKeeper;
 use super::{new_acl, subtree, texts};
 use crate::common::text::java_number::parse_int;
-use crate::default_parser::CommandLine;
 use crate::proto::multi::{MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode};
+use crate::shell::default_parser::CommandLine;
 use crate::shell::words::{create_mode, parse_acl};
 
 /// The second token; the table of the commands promises it to most.

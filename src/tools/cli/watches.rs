@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::failure::Failure;
 use super::nodes::path;
-use crate::default_parser::CommandLine;
+use crate::shell::default_parser::CommandLine;
 use crate::shell::words::{watch_mode, watcher_type};
 
 /// `AddWatchCommand`. Difference: Java keeps the mode of the last call as the default.
