@@ -647,7 +647,7 @@ mod tests {
                 c2 xid=1 exists \"/t\" watch
                 c1-expires take c1
                 c1-expires closeSession
-                c2 event 21001",
+                c2 event 21002",
             );
     }
 
