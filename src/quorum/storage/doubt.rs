@@ -9,21 +9,23 @@
 //!   the candidate.
 //!
 //! The start leaves the evidence in place, because the operator may still mount a disk or repair the files.
-//! A snapshot without epoch files is no loss: an operator has put it there.
+//! A snapshot without epoch files and without an end mark is no loss: an operator has put it there.
 
 use std::io;
 
 use super::epoch_files::{Doubt, EpochFiles, StartEpochs};
 use super::quorum_database::QuorumDatabase;
-use crate::persistence::{FileTxnSnapLog, PersistenceError};
+use crate::persistence::{FileTxnSnapLog, Loss, PersistenceError};
 use crate::proto::Epoch;
 
 /// Loads the epochs at the start, and judges the files. Errors: those of [`EpochFiles::load`].
 pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
     let (files, last_logged) = (&database.snap_log, database.last_logged_zxid());
     let stored = StartEpochs::read_leniently(files.snap_dir(), last_logged)?;
-    let had_leader = stored.accepted.in_file > Some(Epoch(0)) && !stored.is_just_restored();
-    let loss = files.loss().filter(|_| had_leader);
+    let had_leader = stored.accepted.in_file.max(stored.current.in_file) > Some(Epoch(0));
+    let is_marked = matches!(files.loss(), Some(Loss::ShortLog(_) | Loss::InDoubt(_)));
+    let had_data = had_leader || is_marked && !files.is_new();
+    let loss = files.loss().filter(|_| had_data && !stored.is_just_restored());
     let missing = || format!("{} has no currentEpoch", files.snap_dir().display());
     let wrong_epochs = stored.fault.clone().or(stored.lacks_current().then(missing));
     let wrong_epochs = wrong_epochs.filter(|_| files.has_other_voters);
