@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::known_histories::{VoterHistory, history_end};
+use super::known_histories::{Basis, VoterHistory, history_end};
 use crate::proto::{ServerId, Zxid};
 use crate::zab::election::{ElectionView, Notification, OwnHistory, Phase, Rounds};
 use crate::zab::{Candidate, ServerState, Vote};
@@ -56,7 +56,7 @@ pub(crate) fn voter_with_more(
         .iter()
         .copied()
         .filter(|it| it.sid != candidate.id && it.end > end)
-        .max_by_key(|it| it.end)
+        .max_by_key(|it| (it.end, it.basis))
 }
 
 /// A server without data may learn of a longer history after it has voted for another server.
@@ -92,12 +92,13 @@ impl Asking {
     ) {
         // A damaged server ignores the election of the others.
         let is_damaged = rounds.own().has_lost_logs && rounds.init_zxid() == Zxid::NONE;
-        let unknown = others.iter().find(|it| !it.is_shown && counts_as_empty(rounds));
+        let unknown = others.iter().find(|it| it.basis != Basis::Shown && counts_as_empty(rounds));
         if !is_damaged && unknown.is_none() || rounds.phase() != Phase::Looking {
             return;
         }
         let is_news = |n: Notification| self.last_votes.insert(n.sid, n.vote) != Some(n.vote);
-        if unknown.is_some_and(|it| it.is_timed) || heard.is_some_and(is_news) {
+        if unknown.is_some_and(|it| it.basis == Basis::UnknownForNow) || heard.is_some_and(is_news)
+        {
             rounds.limit_timeout(EMPTY_VOTER_ASK_MS);
             rounds.keep_running_timer();
             if !is_running {

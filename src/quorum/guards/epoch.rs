@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::known_histories::{VoterHistory, history_end};
+use super::known_histories::{Basis, VoterHistory, history_end};
 use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::OracleSays;
 use crate::zab::epoch::{EpochNegotiation, StateSummary};
@@ -69,8 +69,12 @@ impl EpochGuards {
         sid: ServerId,
     ) -> Option<VoterHistory> {
         let own_end = history_end(core.summary.current_epoch, core.summary.last_zxid);
-        let awaited = others.iter().find(|it| it.end > own_end && !core.electing.contains(&it.sid));
-        awaited.copied().filter(|_| self.empty.contains(&sid))
+        let awaited =
+            others.iter().filter(|it| it.end > own_end && !core.electing.contains(&it.sid));
+        awaited
+            .min_by_key(|it| it.basis == Basis::Damaged)
+            .copied()
+            .filter(|_| self.empty.contains(&sid))
     }
 
     /// Whether the epoch can never begin because too few voters were restored.

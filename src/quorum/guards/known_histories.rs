@@ -26,10 +26,20 @@ pub fn history_end(current_epoch: Epoch, last_zxid: Zxid) -> Zxid {
 pub struct VoterHistory {
     pub sid: ServerId,
     pub end: Zxid,
-    /// Whether a vote has named that history as this voter's. It then counts even if the voter is gone.
-    pub is_shown: bool,
-    /// Whether silence ends the wait for a history that is not shown.
-    pub is_timed: bool,
+    pub basis: Basis,
+}
+
+/// Why a voter may have that much. The later ones are of more use to an operator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Basis {
+    /// Its files are damaged, and no time ends the wait.
+    Damaged,
+    /// It has not shown its history, and silence ends the wait.
+    UnknownForNow,
+    /// It has not shown its history, and only its vote ends the wait.
+    Unknown,
+    /// A vote has named that history as this voter's. It then counts even if the voter is gone.
+    Shown,
 }
 
 /// What ends the wait for a voter that has not shown its history.
@@ -158,7 +168,13 @@ impl KnownHistories {
             };
             let shown = self.shown.get(&sid).copied();
             let end = shown.max(possible).filter(|end| *end > Zxid(0))?;
-            Some(VoterHistory { sid, end, is_shown: shown >= possible, is_timed })
+            let basis = match news {
+                _ if shown >= possible => Basis::Shown,
+                _ if is_timed => Basis::UnknownForNow,
+                Some(LastNews::Damaged(_)) => Basis::Damaged,
+                _ => Basis::Unknown,
+            };
+            Some(VoterHistory { sid, end, basis })
         };
         membership
             .voters()
@@ -181,16 +197,20 @@ impl VoterHistory {
     pub fn explain(&self) -> String {
         const WAY_OUT: &str = "If it is lost for good, start an empty server with its id, or follow \
                                'Majority lost' in the runbook";
-        let VoterHistory { sid, end, is_shown, is_timed } = self;
-        match (is_shown, is_timed) {
-            (true, _) => format!("server {sid} has more than the candidate ({end}). {WAY_OUT}"),
-            (false, true) => format!(
+        let VoterHistory { sid, end, basis } = self;
+        match basis {
+            Basis::Shown => format!("server {sid} has more than the candidate ({end}). {WAY_OUT}"),
+            Basis::UnknownForNow => format!(
                 "server {sid} may have more than the candidate. The wait ends when that server votes, \
                  or after about syncLimit"
             ),
-            (false, false) => format!(
+            Basis::Unknown => format!(
                 "server {sid} may have more than the candidate. The wait ends only when that server \
                  votes. {WAY_OUT}"
+            ),
+            Basis::Damaged => format!(
+                "the damaged files of server {sid} may have had more than the candidate. If the others \
+                 elect no leader, follow 'Damaged members' in the runbook"
             ),
         }
     }

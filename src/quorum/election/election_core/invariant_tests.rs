@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::*;
 use crate::common::config::LearnerType::{Observer, Participant};
 use crate::common::split_mix::SplitMix64;
+use crate::guards::known_histories::Basis;
 use crate::proto::Epoch;
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::Membership;
@@ -113,8 +114,7 @@ fn no_input_breaks_an_invariant() {
             let other = VoterHistory {
                 sid: ServerId(number(random)),
                 end: Zxid(number(random)),
-                is_shown: random.is_one_in(2),
-                is_timed: random.is_one_in(2),
+                basis: random.one_of(&[Basis::Shown, Basis::Unknown, Basis::UnknownForNow]),
             };
             let event = event(random, core.rounds());
             let actions = core.on_event(&view, &[other], event);

@@ -12,6 +12,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::common::config::LearnerType;
+use crate::guards::known_histories::Basis;
 use crate::proto::Epoch;
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::Membership;
@@ -117,9 +118,12 @@ fn replay(scenario: &str) -> String {
             }
             "awaits" => {
                 let end = Zxid(rest.parse().unwrap_or(i64::MAX));
-                let is_shown = end != Zxid(i64::MAX);
-                let is_timed = rest != "a vote";
-                histories = vec![VoterHistory { sid: ServerId(3), end, is_shown, is_timed }];
+                let basis = match rest {
+                    "any" => Basis::UnknownForNow,
+                    "a vote" => Basis::Unknown,
+                    _ => Basis::Shown,
+                };
+                histories = vec![VoterHistory { sid: ServerId(3), end, basis }];
             }
             "java" => core = ElectionCore::new(core.rounds, false),
             "yields" => history.yields = true,
