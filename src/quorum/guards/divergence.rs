@@ -86,6 +86,8 @@ pub enum DivergenceAction {
 pub struct DivergenceState {
     /// Whether this server should ask for a snapshot when it becomes a learner.
     pub wants_snapshot: bool,
+    /// Whether it does so because a quorum has another tree than the one that it has served.
+    pub gives_up_tree: bool,
     abstentions: u32,
     /// Whether the start has found that the tree contradicts its own snapshot.
     pub has_wrong_tree: bool,
@@ -108,6 +110,7 @@ impl DivergenceState {
     /// Called when the server leads or follows, so that it no longer needs a snapshot.
     pub fn history_accepted(&mut self) {
         self.wants_snapshot = false;
+        self.gives_up_tree = false;
         if std::mem::take(&mut self.has_wrong_tree) {
             self.abstentions = 0;
         }
@@ -140,6 +143,7 @@ impl DivergenceState {
         }
         self.repaired_ms = Some(now_ms);
         self.wants_snapshot = true;
+        self.gives_up_tree = true;
         DivergenceAction::TakeSnapshot
     }
 

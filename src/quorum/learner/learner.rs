@@ -180,6 +180,15 @@ pub(super) fn learn(
         {
             Err(restored_alone(peer))
         }
+        Err(FollowError::Protocol(LearnerSyncError::EpochTooLow { epoch, accepted })) => {
+            peer.server_slot().set_notice(Some(format!(
+                "Server {} has promised the epoch {accepted}, and cannot follow a leader of the epoch \
+                 {epoch}. If its data are from this ensemble, restart the leader until its epoch has caught \
+                 up. If acceptedEpoch is damaged, empty this member",
+                peer.my_id()
+            )));
+            Ok(ended?)
+        }
         _ => Ok(ended?),
     }
 }
@@ -458,7 +467,6 @@ impl Learner<'_> {
             }
             LearnerAction::Truncate(zxid) => {
                 self.peer.note_log_lost();
-                self.note_own_data()?;
                 log::warn!("Truncating log to get in sync with the leader {zxid}");
                 self.peer.state().set_sync_mode(SyncMode::Trunc);
                 self.truncate(zxid)?;
@@ -601,7 +609,7 @@ impl Learner<'_> {
     }
 
     fn truncate(&mut self, zxid: Zxid) -> Result<(), FollowError> {
-        if let Some((own, _)) = self.lost_writes(zxid) {
+        if let Some(own) = self.committed_after(zxid)? {
             self.peer.history_refused();
             return Err(FollowError::CutsCommitted(own));
         }

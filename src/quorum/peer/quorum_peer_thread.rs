@@ -86,7 +86,7 @@ pub(crate) fn restored_alone(peer: &QuorumPeer) -> CriticalError {
 /// Ends a former standalone server whose ensemble has begun without its znodes.
 pub(crate) fn standalone_data(peer: &QuorumPeer) -> CriticalError {
     let text = format!(
-        "This server has the znodes of a standalone server, and its ensemble has begun without them. No \
+        "This server has znodes from when it was alone, and its ensemble has begun without them. No \
          data were changed. To keep them, stop the other members, move their version-2 away, and start this \
          server first. To give them up, move {} away, and start this server",
         version_dirs(peer)
@@ -177,15 +177,15 @@ fn run(
         // The last reconfiguration may have ended the role. If its commit has reached nobody else, the
         // others believe in it because this server vouches for it.
         peer.sync_activated_config()?;
-        if !peer.is_running() {
-            // Java's server may be the next one to start here.
-            peer.reconfiguration().rewrite_files();
-            break;
-        }
         if peer.state().zab_state() == ZabState::Broadcast {
             committed = Some(database.db.last_processed_zxid());
             let last_txn = database.db.tree().last_txn_zxid();
             peer.set_served_txn(last_txn);
+        }
+        if !peer.is_running() {
+            // Java's server may be the next one to start here.
+            peer.reconfiguration().rewrite_files();
+            break;
         }
         if !has_log && peer.is_sync_enabled() {
             // A promoted observer reloads from disk before it reads the logged members.
@@ -229,6 +229,7 @@ fn run(
         }
     }
     database.snap_log.close()?;
+    peer.served_txn().inspect(|served| database.snap_log.mark_served(*served));
     database.db.abandon_snapshot();
     log::warn!("QuorumPeer main thread exited");
     Ok(())

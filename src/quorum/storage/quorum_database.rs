@@ -28,7 +28,7 @@ use crate::common::time;
 use crate::membership::CurrentMembership;
 use crate::metrics::ServerMetrics;
 use crate::persistence::{FileTxnSnapLog, PersistenceError, ReplayedTxn, RestoreTarget, Sessions};
-use crate::proto::{SessionId, Zxid};
+use crate::proto::{ServerId, SessionId, Zxid};
 use crate::server::state::changed_files::FileChecker;
 use crate::server::state::committed_log::{CommittedLog, ReplayedLog};
 use crate::server::state::count_writes::CountWrites;
@@ -100,8 +100,15 @@ impl LentDatabase {
 pub struct LoadedTree {
     /// It contradicts the digests that zabkeeper has written for it.
     pub is_wrong: bool,
-    /// It names only one voter, so no transaction was committed without that one.
-    pub had_one_voter: bool,
+    /// The voter that it names, if that is the only one. No transaction was committed without it.
+    pub only_voter: Option<ServerId>,
+}
+
+fn only_voter(tree: &DataTree) -> Option<ServerId> {
+    let members = String::from_utf8_lossy(tree.node(CONFIG_NODE)?.data()?);
+    let mut voters = members.lines().filter(|line| line.contains(":participant"));
+    let (id, _) = voters.next()?.strip_prefix("server.")?.split_once('=')?;
+    id.parse().ok().map(ServerId).filter(|_| voters.next().is_none())
 }
 
 impl QuorumDatabase {
@@ -122,8 +129,7 @@ impl QuorumDatabase {
                 }
                 loaded => loaded?,
             };
-        let members = tree.node(CONFIG_NODE).and_then(|node| node.data()).unwrap_or_default();
-        let had_one_voter = String::from_utf8_lossy(members).matches(":participant").count() == 1;
+        let only_voter = only_voter(&tree);
         refresh_config_node(&mut tree, &membership.load(), config, metrics);
         let db = Arc::new(ZkDatabase::new(tree, sessions).with_committed_log(committed));
         let database = QuorumDatabase {
@@ -134,7 +140,7 @@ impl QuorumDatabase {
             config: Arc::clone(config),
             metrics: Arc::clone(metrics),
             led_epoch: None,
-            loaded: LoadedTree { is_wrong, had_one_voter },
+            loaded: LoadedTree { is_wrong, only_voter },
         };
         if database.snap_log.is_new() && !database.snap_log.has_other_voters {
             // The first snapshot had no members yet. A later start must see that this voter was alone.

@@ -134,6 +134,8 @@ fn a_voter_with_evidence_waits_for_the_intact_one_also_after_a_restart() {
     for (lagging, damage, notice) in [
         (Z, "rm log.*", LACKS_FILES),
         (J, "rm log.*", LACKS_FILES),
+        (Z, "rm log.* acceptedEpoch", LACKS_FILES),
+        (Z, "rm log.* *Epoch", LACKS_FILES),
         // What a crash during the DIFF leaves.
         (Z, "truncate -s 300 log.* && mv syncedTo.* inDoubt.0", LACKS_FILES),
         (Z, "printf x | dd of=$(ls log.*) bs=1 seek=100 conv=notrunc", DAMAGED),
@@ -149,6 +151,23 @@ fn a_voter_with_evidence_waits_for_the_intact_one_also_after_a_restart() {
         cluster.start_all();
         assert_children(&cluster, "/new", 20);
     }
+}
+
+#[test]
+fn a_wait_for_damaged_files_names_them() {
+    let mut cluster = lose_one_of_two_copies(Z, "rm log.*").unwrap();
+    shell(&cluster.node(3).version_dir(), "rm snapshot.*");
+    [1, 2, 3].into_iter().for_each(|id| cluster.spawn(id));
+    await_status(&cluster, "the damaged files of server 3 may have had more");
+}
+
+#[test]
+fn a_member_that_has_promised_a_later_epoch_than_javas_leader_says_so() {
+    let Some(mut cluster) = start([Z, J, J]) else { return };
+    cluster.node_mut(1).stop();
+    shell(&cluster.node(1).version_dir(), "printf 9 >acceptedEpoch");
+    cluster.spawn(1);
+    await_status(&cluster, "has promised the epoch 9");
 }
 
 #[test]

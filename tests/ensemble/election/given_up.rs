@@ -74,6 +74,79 @@ fn a_member_that_gives_up_what_it_has_served_says_so_and_keeps_it() {
 }
 
 #[test]
+fn a_member_remembers_what_it_has_served_over_a_stop() {
+    let Some(mut cluster) = start([J, J, Z]) else { return };
+    cluster.node_mut(1).kill();
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.node_mut(2).kill();
+    cluster.node_mut(3).stop();
+    fs::remove_dir_all(cluster.node(2).version_dir()).unwrap();
+    cluster.spawn(1);
+    cluster.start_node(2);
+    // Now neither zxids nor votes show the loss, and only a snapshot can bring the member up to date.
+    create_children(&mut cluster.node(2).session(), "/later", 600);
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    for id in [1, 2] {
+        cluster.node(id).set_conf("snapshotSizeFactor", "-1");
+        cluster.spawn(id);
+    }
+    cluster.await_serving(&[1, 2]);
+    cluster.start_node(3);
+    assert!(cluster.node(3).version_dir().join("lostWrites").exists(), "{}", cluster.report());
+}
+
+#[test]
+fn a_member_keeps_its_files_if_the_others_have_begun_anew_in_the_same_epoch() {
+    // The new history is shorter, longer, and too long for a DIFF.
+    for count in [1, 30, 600] {
+        let mut cluster = start([Z; 3]).unwrap();
+        cluster.node(3).pause();
+        [1, 2, 3].into_iter().for_each(|id| cluster.node_mut(id).kill());
+        for id in [1, 2] {
+            fs::remove_dir_all(cluster.node(id).version_dir()).unwrap();
+            cluster.node(id).set_conf("snapshotSizeFactor", "-1");
+            cluster.spawn(id);
+        }
+        cluster.await_serving(&[1, 2]);
+        create_children(&mut cluster.node(2).session(), "/other", count);
+        cluster.spawn(3);
+        cluster.node(3).await_log(GIVEN_UP);
+        cluster.await_serving(&[3]);
+        assert_children(&cluster, "/other", count);
+        shell(&cluster.node(3).version_dir(), "test -e lostWrites && grep -rq /old/ replaced");
+    }
+}
+
+#[test]
+fn the_only_voter_does_not_take_a_tree_without_its_znodes() {
+    let mut alone = Cluster::start(&ClusterSetup::new(&[Z]).conf("standaloneEnabled=false"));
+    create_children(&mut alone.node(1).session(), "/old", 5);
+    alone.stop_all();
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]));
+    fs::rename(alone.node(1).version_dir(), cluster.node(1).version_dir()).unwrap();
+    cluster.spawn(2);
+    cluster.start_node(3);
+    cluster.spawn(1);
+    assert_eq!(cluster.node_mut(1).await_end().unwrap().code(), Some(3));
+}
+
+#[test]
+fn a_standalone_server_without_znodes_gives_up_nothing() {
+    let mut standalone = Cluster::start(&ClusterSetup::new(&[Z]));
+    for _ in 0..3 {
+        drop(standalone.node(1).session());
+        standalone.restart(1);
+    }
+    standalone.stop_all();
+    let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Z; 3]));
+    fs::rename(standalone.node(1).version_dir(), cluster.node(3).version_dir()).unwrap();
+    cluster.spawn(1);
+    cluster.start_node(2);
+    cluster.start_node(3);
+    assert!(!cluster.node(3).log().contains(GIVEN_UP));
+}
+
+#[test]
 fn a_standalone_server_does_not_take_a_tree_without_its_znodes() {
     for others in [Z, J] {
         let setup = ClusterSetup::new(&[others, others, Z]);

@@ -68,8 +68,8 @@ fn check_new_tree(cluster: &mut Cluster) {
 fn check(voters: &[Target; 3], old: usize, new: usize) {
     let Some(mut cluster) = lose_majority(voters, old) else { return };
     come_back(&mut cluster, new);
-    cluster.node(OLD).await_log(SAID);
-    cluster.node(OLD).await_log("Getting a");
+    cluster.node(OLD).await_log(if new > old { SAID } else { "cut off committed transactions" });
+    cluster.node(OLD).await_log("Server 1 has given up");
     cluster.await_that("the new tree", || {
         let mut client = cluster.node(OLD).try_client(20_000).ok()?;
         client.sync("/").ok()?;

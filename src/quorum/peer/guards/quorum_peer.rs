@@ -50,7 +50,7 @@ impl QuorumPeer {
 
     /// Called once, before the first election.
     pub(crate) fn note_loaded(&self, database: &QuorumDatabase) {
-        let may_have_missed = self.epochs().has_returned() && !database.loaded.had_one_voter;
+        let may_have_missed = self.epochs().has_returned() && database.loaded.only_voter.is_none();
         self.may_have_missed_writes.store(may_have_missed, Ordering::Relaxed);
         if database.loaded.is_wrong
             && self.has_guards()

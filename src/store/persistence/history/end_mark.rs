@@ -7,6 +7,8 @@
 //! | `startsAt.ZXID` | nothing was logged after this snapshot | with a leader's snapshot, and after lost logs |
 //! | `inDoubt.ZXID` | the member has lost something after this zxid | before a leader changes its files |
 //!
+//! When a member stops, it adds `.ZXID` to the name: the last transaction that it has served.
+//!
 //! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
 //! purpose, the name changes durably.
 
@@ -46,6 +48,13 @@ impl<'a> EndMark<'a> {
             Some((End::InDoubt, _)) => Ok(()),
             _ => self.replace(new),
         }
+    }
+
+    /// Adds the last served transaction to its name.
+    pub(crate) fn add_served(self, served: Zxid) -> Result<(), PersistenceError> {
+        let Some((end, old)) = self.found.last() else { return Ok(()) };
+        let name = format!("{}.{:x}.{:x}", end.prefix(), old.zxid.0, served.0.max(0));
+        self.disk.rename(&old.path, &self.snap_dir.join(name)).at("rename", &old.path)
     }
 
     /// Gives it another name, or removes it.

@@ -7,6 +7,7 @@ use crate::persistence::error::PersistenceError;
 use crate::persistence::file_names::{
     SNAPSHOT_FILE_PREFIX, ZxidFile, files_among, list_names, logs_among,
 };
+use crate::proto::Zxid;
 
 const UNSAVED_PREFIX: &str = "unsaved";
 pub(crate) const GAP_PREFIX: &str = "gapBefore";
@@ -50,6 +51,14 @@ pub(crate) struct Marks {
     pub(crate) gap_before: Option<ZxidFile>,
     pub(crate) awaits_first_txn: bool,
     pub(crate) kept_from: Vec<ZxidFile>,
+}
+
+impl Marks {
+    /// The last transaction that the server had served when it stopped.
+    pub(crate) fn served(&self) -> Option<Zxid> {
+        let name = self.ends.last()?.1.path.file_name()?.to_str()?;
+        Zxid::from_hex(name.split('.').nth(2)?)
+    }
 }
 
 impl Listing {

@@ -133,6 +133,16 @@ impl FileTxnSnapLog {
         self.sync_snap_dir()
     }
 
+    /// Tells the next start that this transaction is committed. Call it at a stop, after the log is closed.
+    pub fn mark_served(&self, served: Zxid) {
+        let served = served.min(self.last_zxid_seen());
+        if self.own_files().find_change().is_none()
+            && let Err(error) = self.end_mark().and_then(|mark| mark.add_served(served))
+        {
+            log::warn!("{error}");
+        }
+    }
+
     /// Marks how far the files reach after a cut of the log, and the restore that follows it.
     pub fn mark_cut(&self) -> Result<(), PersistenceError> {
         self.end_mark()?.update(self.present_end())

@@ -135,13 +135,15 @@ impl History {
         self.marks.ends.last().is_some_and(|(_, mark)| mark.zxid >= newest)
     }
 
-    /// The last transaction that a snapshot shows to be committed, if the history ends with `end`. A last
-    /// snapshot shows nothing if Java may have taken it at an election, or a leader has sent it.
+    /// The last transaction that a snapshot or the end mark shows to be committed, if the history ends with
+    /// `end`. A last snapshot shows nothing if Java may have taken it at an election, or a leader has sent it.
     pub(crate) fn last_committed(&self, end: Zxid) -> Option<Zxid> {
         let is_own = matches!(self.marks.ends.last(), Some((End::SyncedTo, _)))
             && self.is_marked_to_the_end();
         let named = self.all_snapshots().map(|file| file.zxid);
-        named.filter(|zxid| zxid.counter() != 0 && (*zxid < end || is_own)).max()
+        let served = self.marks.served().filter(|zxid| *zxid <= end && self.is_marked_to_the_end());
+        let shown = named.filter(|zxid| *zxid < end || is_own).chain(served);
+        shown.filter(|zxid| zxid.counter() != 0).max()
     }
 
     /// What is missing if the logs end with `logged`, which is `Zxid::NONE` if they hold nothing.

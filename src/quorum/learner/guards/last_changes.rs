@@ -1,0 +1,68 @@
+//! The znodes that a learner's last committed transactions have changed. Versions only rise, so a leader's
+//! tree with lower ones proves that its history lacks those transactions. Its zxid proves nothing in a later
+//! epoch, and neither does its vote, which may be from an earlier election.
+
+use std::collections::BTreeMap;
+
+use crate::proto::{Stat, Zxid};
+use crate::tree::{DataTree, NodeRef};
+
+/// Later writes may hide the loss at some of them.
+const ZNODES_MAX: usize = 1000;
+
+/// By path.
+#[derive(Default)]
+pub(crate) struct LastChanges(BTreeMap<String, Stat>);
+
+impl LastChanges {
+    /// Leaves out the znodes that a transaction after `committed` has changed, and the server's own.
+    pub(crate) fn of(tree: &DataTree, committed: Zxid) -> LastChanges {
+        let mut newest = BTreeMap::new();
+        let mut pending = Vec::from_iter(tree.node("/").map(|root| (root, 0_usize)));
+        let mut count = 0_usize;
+        while let Some((node, depth)) = pending.pop() {
+            let stat = node.stat();
+            let changed = stat.mzxid.max(stat.pzxid);
+            count += 1;
+            if changed <= committed && stat.ephemeral_owner == 0 {
+                newest.insert((changed, count), node);
+            }
+            if newest.len() > ZNODES_MAX {
+                newest.pop_first();
+            }
+            let children = node.child_nodes().filter(|it| depth > 0 || it.name() != "zookeeper");
+            pending.extend(children.map(|child| (child, depth + 1)));
+        }
+        LastChanges(newest.values().map(|node: &NodeRef<'_>| (node.path(), node.stat())).collect())
+    }
+
+    /// A znode that is older in the leader's tree, or that the leader has never had.
+    pub(crate) fn find_lost(&self, leaders: &DataTree) -> Option<&str> {
+        let is_lost = |(path, own): &(&String, &Stat)| match leaders.node(path) {
+            Some(node) => is_older(&node.stat(), own),
+            None => self.has_no_later_deletion(parent_of(path), leaders),
+        };
+        self.0.iter().find(is_lost).map(|(path, _)| path.as_str())
+    }
+
+    fn has_no_later_deletion(&self, parent: &str, leaders: &DataTree) -> bool {
+        let stats = self.0.get(parent).zip(leaders.node(parent).map(|node| node.stat()));
+        stats.is_some_and(|(own, its)| its.czxid == own.czxid && deletions(&its) == deletions(own))
+    }
+}
+
+fn is_older(leaders: &Stat, own: &Stat) -> bool {
+    let is_below = |its: i32, own: i32| its.wrapping_sub(own) < 0;
+    let has_fewer_changes =
+        is_below(leaders.version, own.version) || is_below(leaders.cversion, own.cversion);
+    leaders.mzxid < own.mzxid || leaders.czxid == own.czxid && has_fewer_changes
+}
+
+/// Twice their number: `cversion` counts each creation and each deletion of a child.
+fn deletions(stat: &Stat) -> i32 {
+    stat.cversion.wrapping_sub(stat.num_children)
+}
+
+fn parent_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("/", |(parent, _)| if parent.is_empty() { "/" } else { parent })
+}
