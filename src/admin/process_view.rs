@@ -11,7 +11,7 @@ use crate::common::config::ServerConfig;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;
 use crate::proto::Acl;
-use crate::server::cnxn::client_ports::ClientListeners;
+use crate::server::cnxn::accept::client_ports::ClientListeners;
 use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveSettings;
 use crate::server::report::EnsembleMember;

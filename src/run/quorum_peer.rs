@@ -28,7 +28,7 @@ use crate::quorum::storage::epoch_files::EpochFiles;
 use crate::quorum::storage::guards::start_members::{MemberFiles, StartMembers, StartMembersError};
 use crate::quorum::storage::quorum_database::QuorumDatabase;
 use crate::quorum::verifier::QuorumVerifier;
-use crate::server::cnxn::accept_thread::ClientListener;
+use crate::server::cnxn::accept::accept_thread::ClientListener;
 use crate::server::cnxn::drain::drain;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 

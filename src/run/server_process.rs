@@ -27,7 +27,7 @@ use crate::common::config::ServerConfig;
 use crate::common::thread::ServerListener;
 use crate::metrics::ServerMetrics;
 use crate::server::audit::ZkAuditProvider;
-use crate::server::cnxn::accept_thread::{ClientListener, bind_client_ports};
+use crate::server::cnxn::accept::accept_thread::{ClientListener, bind_client_ports};
 use crate::server::cnxn::client_tls::ClientTls;
 use crate::server::running_server::Service;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;

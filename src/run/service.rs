@@ -22,9 +22,8 @@ use crate::common::log::logging;
 use crate::common::os::allocator::return_unused_memory;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::os::file_limit;
-use crate::common::os::thread_limit;
+use crate::common::spare_threads;
 use crate::common::thread::{self, OwnedThread, ServerListener, StoppableThread};
-use crate::common::thread_shortage;
 use crate::server::audit::ZkAuditProvider;
 use crate::server::report;
 
@@ -330,10 +329,8 @@ impl Shared {
 
 /// Other processes cannot tell this one that they need threads. Returns whether there is a shortage.
 fn look_for_thread_shortage(was_short: bool) -> bool {
-    if thread_limit::is_nearly_reached() {
-        thread_shortage::note();
-    }
-    let is_short = thread_shortage::is_on();
+    spare_threads::measure();
+    let is_short = spare_threads::count() == 0;
     if is_short && !was_short {
         log::warn!(
             "The system is short of threads (ulimit -u, pids.max), so connections share a few"

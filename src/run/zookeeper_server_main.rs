@@ -14,7 +14,7 @@ use super::start_failure::{
 };
 use crate::common::os::exit_code::ExitCode;
 use crate::persistence::FileTxnSnapLog;
-use crate::server::cnxn::accept_thread::ClientListener;
+use crate::server::cnxn::accept::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::server::standalone::{self, StandaloneServer, StartError};
 

@@ -6,16 +6,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::answer::client_packets::NoRoleHandler;
-use super::cnxn::accept_thread::ClientListener;
-use super::cnxn::client_ports::{ClientListeners, ClientPorts};
-use super::cnxn::selector_thread::SelectorThread;
+use super::cnxn::accept::accept_thread::ClientListener;
+use super::cnxn::accept::client_ports::{ClientListeners, ClientPorts};
+use super::cnxn::selector::selector_thread::SelectorThread;
 use super::cnxn::server_slot::ServerSlot;
 use crate::common::config::ServerConfig;
 use crate::common::net::resolver::Resolver;
 use crate::metrics::ServerMetrics;
 use crate::sasl::ClientAuthentication;
 
-/// Owns the threads `AcceptThread`, `Cnxn`, `ParkedCnxns` and `SelectorThread`.
+/// Owns the threads `AcceptThread`, `Cnxn`, `ParkedCnxns`, the workers and `SelectorThread`.
 pub struct ServerCnxnFactory {
     slot: Arc<ServerSlot>,
     listeners: ClientListeners,

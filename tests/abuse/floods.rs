@@ -83,7 +83,6 @@ fn handshakes_that_never_end_cost_little_and_end() {
         let connect = |n: usize| {
             let mut stream = TcpStream::connect(port.addr()).unwrap();
             stream.write_all(&first[n % 2]).unwrap();
-            // Their threads have the lowest priority, so on a busy machine they end later.
             stream.set_read_timeout(Some(3 * TIMEOUT)).unwrap();
             stream
         };

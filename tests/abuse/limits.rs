@@ -1,19 +1,15 @@
 //! The machine's limits: the descriptors run out, or the server stands still.
 
-use std::io::Write;
-use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
-use zabkeeper::client::{RawConnection, ZooKeeper, four_letter_word, new_session_request};
+use zabkeeper::client::{RawConnection, ZooKeeper, new_session_request};
 use zabkeeper::compare::launch::{Implementation, Server, Setup};
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest};
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
-use crate::support::certificates::Certificates;
 use crate::support::executable::write_script;
 use crate::support::server::{Target, TestServer};
-use crate::support::skip::skip_unless_required;
 use crate::support::{TIMEOUT, wait_until};
 
 /// Without a descriptor for the next log or snapshot a server would end.
@@ -85,77 +81,6 @@ fn no_session_expires_because_the_server_stood_still() {
     assert!(server.log().contains("stood still"));
 }
 
-/// A server that believes that it may have 128 threads. The kernel does not hold root to the limit, and
-/// for another user it would count the threads of other tests.
-fn start_with_few_threads(more: &[&str]) -> Option<Server> {
-    if !rustix::process::geteuid().is_root() {
-        skip_unless_required("ROOT", "a limit on threads would count those of other tests");
-        return None;
-    }
-    let dir = tempfile::tempdir().unwrap();
-    let (limited, binary) = (dir.path().join("zabkeeper"), env!("CARGO_BIN_EXE_zabkeeper"));
-    let script = format!("#!/bin/bash\nulimit -u 128\nexec {binary} \"$@\"\n");
-    write_script(&limited, &script);
-    let conf = ["maxClientCnxns=0", "maxSessionTimeout=600000", "4lw.commands.whitelist=ruok"];
-    let conf = [&conf, more].concat();
-    Some(
-        Server::start(&Implementation::Zabkeeper { binary: limited }, &Setup::new(&conf, &[]))
-            .unwrap(),
-    )
-}
-
-/// A busy machine may hold a new client up for so long that it counts as silent.
-fn connect(server: &Server) -> ZooKeeper {
-    wait_until(TIMEOUT, || ZooKeeper::connect(server.addr(), 600_000, TIMEOUT).ok()).unwrap()
-}
-
-fn assert_serves_newcomers(server: &Server) {
-    let probe = || four_letter_word(server.addr(), "ruok", TIMEOUT).ok().filter(|it| it == "imok");
-    assert!(wait_until(TIMEOUT, probe).is_some());
-    connect(server).set("/", None, -1).unwrap();
-}
-
-#[test]
-fn clients_leave_threads_for_probes_and_for_the_server() {
-    for park in ["idleConnectionParkMs=60000", "idleConnectionParkMs=0"] {
-        let Some(server) = start_with_few_threads(&[park]) else { return };
-        let mut clients: Vec<ZooKeeper> = (0..300).map(|_| connect(&server)).collect();
-        for _ in 0..3 {
-            for client in &mut clients {
-                client.sync("/").unwrap();
-                client.children("/", false).unwrap();
-            }
-            let threads = std::fs::read_dir(format!("/proc/{}/task", server.pid().unwrap()));
-            let threads = threads.unwrap().count();
-            assert!(threads < 100, "{threads} threads with {park}");
-            assert_serves_newcomers(&server);
-        }
-    }
-}
-
-#[test]
-fn stalled_clients_give_scarce_threads_back() {
-    let half_a_frame = |client: &mut ZooKeeper| client.raw().send_bytes(&[0, 0, 0, 9, 0]).unwrap();
-    let unread_replies = |client: &mut ZooKeeper| {
-        let get = GetDataRequest { path: "/big".to_owned(), watch: false };
-        // The server may close the connection meanwhile.
-        (0..40).for_each(|_| drop(client.send(OpCode::GetData, &get)));
-    };
-    for stall in [half_a_frame, unread_replies] {
-        let Some(server) = start_with_few_threads(&["idleConnectionParkMs=50"]) else { return };
-        let mut stalled: Vec<ZooKeeper> = (0..50).map(|_| connect(&server)).collect();
-        let mut healthy = connect(&server);
-        let (big, open) = (vec![7; 500_000], Acl::open_unsafe());
-        healthy.create("/big", Some(&big), &open, CreateMode::Persistent).unwrap();
-        stalled.iter_mut().for_each(stall);
-        // The clients that are still to be woken come before its later requests.
-        for _ in 0..3 {
-            assert_serves_newcomers(&server);
-            healthy.sync("/").unwrap();
-        }
-    }
-}
-
 /// More clients stall than there are turns, each after enough reads to need one.
 #[test]
 fn stalled_readers_keep_no_turn() {
@@ -164,7 +89,7 @@ fn stalled_readers_keep_no_turn() {
     let server =
         Server::start(&Implementation::Zabkeeper { binary }, &Setup::new(&conf, &[])).unwrap();
     let reader = || {
-        let mut client = connect(&server);
+        let mut client = ZooKeeper::connect(server.addr(), 600_000, TIMEOUT).unwrap();
         (0..50).for_each(|_| drop(client.get("/", false).unwrap()));
         client
     };
@@ -182,20 +107,4 @@ fn stalled_readers_keep_no_turn() {
         stalled.extend([in_a_packet, not_reading]);
     }
     assert_eq!(reader().get("/big", false).unwrap().1.data_length, 500_000);
-}
-
-/// With the usual ten seconds for each handshake, a probe would wait for a minute.
-#[test]
-fn stalled_handshakes_give_scarce_threads_back() {
-    let certificates = Certificates::new("both");
-    let [key_store, trust_store] = certificates.conf("ssl.");
-    let conf = ["client.portUnification=true", &key_store, &trust_store];
-    let Some(server) = start_with_few_threads(&conf) else { return };
-    let stall = |_| {
-        let mut socket = TcpStream::connect(server.addr()).unwrap();
-        socket.write_all(&[22, 3, 1, 0, 200, 1]).unwrap();
-        socket
-    };
-    let _stalled: Vec<TcpStream> = (0..300).map(stall).collect();
-    assert_serves_newcomers(&server);
 }

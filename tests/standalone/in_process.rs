@@ -13,7 +13,7 @@ use zabkeeper::metrics::ServerMetrics;
 use zabkeeper::persistence::real_disk::RealDisk;
 use zabkeeper::persistence::{FileTxnSnapLog, SnapLogOptions};
 use zabkeeper::proto::{Acl, CreateMode, SessionId};
-use zabkeeper::server::cnxn::accept_thread::bind_client_ports;
+use zabkeeper::server::cnxn::accept::accept_thread::bind_client_ports;
 use zabkeeper::server::server_cnxn_factory::ServerCnxnFactory;
 use zabkeeper::server::standalone::{self, StandaloneServer};
 

@@ -39,10 +39,6 @@ pub fn await_parked(server: &TestServer) {
 /// without a connection would have ended by then.
 #[track_caller]
 fn await_steady_threads(server: &TestServer, clients: &mut [ZooKeeper], expected: usize) {
-    // A new connection keeps a borrowed thread for 16 requests, and that one must not count.
-    for client in clients.iter_mut() {
-        (0..=16).for_each(|_| drop(client.get("/", false).unwrap()));
-    }
     let mut since = Instant::now();
     let steady = wait_until(TIMEOUT, || {
         for client in clients.iter_mut() {
@@ -156,13 +152,36 @@ fn a_parked_session_expires_unless_it_pings() {
 
 #[test]
 fn many_clients_with_several_requests_in_flight_are_answered_in_order() {
-    for limit in ["globalOutstandingLimit=10000", "globalOutstandingLimit=20"] {
+    let limits = [
+        "globalOutstandingLimit=10000",
+        "globalOutstandingLimit=20",
+        "request_throttle_max_requests=9",
+    ];
+    for limit in limits {
         let setup = Setup::new(&["maxClientCnxns=0", HALF_SHARE_THREADS, limit], &[]);
         let server = TestServer::start(Target::Zabkeeper, &setup);
         check_pipelines(server.addr());
         let report = server.word("srvr");
         assert!(report.contains("\nOutstanding: 0\n"), "{limit}: {report}");
     }
+}
+
+/// Together they send far more than the chain takes, and the disk is slow.
+#[test]
+fn large_writers_with_and_without_a_thread_all_get_their_turns() {
+    let server = start_for_many(&[HALF_SHARE_THREADS, "flushDelay=100", "forceSync=no"]);
+    let set = SetDataRequest { path: "/".into(), data: Some(vec![7; 900_000].into()), version: -1 };
+    std::thread::scope(|scope| {
+        for mut client in connect_many(&server, 60) {
+            let set = &set;
+            scope.spawn(move || {
+                for xid in [(); 2].map(|()| client.send(OpCode::SetData, set).unwrap()) {
+                    assert_eq!(client.receive(xid).unwrap().header.err, 0);
+                }
+            });
+        }
+    });
+    assert_eq!(connect(&server, 20_000).exists("/", false).unwrap().unwrap().version, 120);
 }
 
 /// Selector threads send the replies of such a batch while the rest of it is applied.

@@ -31,7 +31,7 @@ use zabkeeper::server::chain::prep_request_processor;
 use zabkeeper::server::chain::request_processor::RequestProcessor;
 use zabkeeper::server::chain::stage::Stage;
 use zabkeeper::server::chain::sync_request_processor::LogHolder;
-use zabkeeper::server::cnxn::accept_thread::bind_client_ports;
+use zabkeeper::server::cnxn::accept::accept_thread::bind_client_ports;
 use zabkeeper::server::cnxn::server_cnxn::ServerCnxn;
 use zabkeeper::server::cnxn::server_slot::ServerSlot;
 use zabkeeper::server::prep::{PrepOptions, PrepState};

@@ -24,7 +24,7 @@ use crate::common::os::allocator;
 use crate::common::os::exit_code::ExitCode;
 use crate::common::os::process_thread;
 use crate::common::sync::stop_signal::StopSignal;
-use crate::common::{thread_shortage, time};
+use crate::common::{spare_threads, time};
 
 /// The default stack size. Unused pages cost no memory.
 pub const STACK_BYTES: usize = 256 * 1024;
@@ -155,7 +155,7 @@ impl Drop for StoppableThread {
 /// Starts a thread whose failure does not stop the server: a panic is logged, with Java's message.
 ///
 /// Errors: the kernel refused the thread (limits of processes, memory or mappings), also after the
-/// optional threads [have given way](thread_shortage).
+/// optional threads [have given way](spare_threads).
 pub fn spawn(
     name: impl Into<String>,
     stack_bytes: usize,
@@ -347,7 +347,7 @@ fn attempt<T>(
     let mut retries = if if_refused == IfRefused::Retry { RETRIES } else { 0 };
     loop {
         let spawned = spawn(Builder::new().name(name.to_owned()).stack_size(stack_bytes))
-            .inspect_err(|_| thread_shortage::note());
+            .inspect_err(|_| spare_threads::note_refusal());
         if spawned.is_ok() || retries == 0 {
             return spawned;
         }

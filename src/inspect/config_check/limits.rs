@@ -4,10 +4,12 @@ use super::finding::{Finding, error, note, warning};
 use crate::common::config::ServerConfig;
 use crate::common::os::file_limit;
 use crate::common::os::thread_limit::{ThreadLimit, thread_limit};
-use crate::server::cnxn::thread_budget::{OWN_THREADS, dedicated_max};
+use crate::common::spare_threads::KEPT_FREE;
 
 /// The files that a server takes for its logs and for other servers.
 const OWN_FILES: u64 = 200;
+/// About the threads that a leader has without any client.
+const OWN_THREADS: u64 = 48;
 /// A capacity of fewer clients is reported, unless `maxCnxns` allows no more.
 const CLIENTS: u64 = 10_000;
 
@@ -37,13 +39,13 @@ fn judge_files(limit: u64, clients_max: u64) -> Option<Finding> {
 }
 
 fn judge_threads(ThreadLimit { name, threads }: &ThreadLimit, dedicated: usize) -> Option<Finding> {
-    if *threads < OWN_THREADS as u64 {
-        return Some(too_low(name, OWN_THREADS as u64));
+    if *threads < OWN_THREADS {
+        return Some(too_low(name, OWN_THREADS));
     }
-    let possible = dedicated_max(*threads);
+    let possible = threads.saturating_sub(OWN_THREADS + KEPT_FREE.unsigned_abs());
     let text =
         format!("{name}: only {possible} of {dedicated} dedicatedConnectionThreads are used");
-    (possible < dedicated).then(|| note(text))
+    (possible < dedicated as u64).then(|| note(text))
 }
 
 fn too_low(name: &str, needed: u64) -> Finding {
@@ -70,7 +72,7 @@ mod tests {
         let judge =
             |threads| judge_threads(&ThreadLimit { name: "tasks".to_owned(), threads }, 256);
         assert!(judge(4096).is_none());
-        let few = judge(128).unwrap();
+        let few = judge(192).unwrap();
         assert_eq!(few.severity, Severity::Note);
         assert_eq!(few.text, "tasks: only 16 of 256 dedicatedConnectionThreads are used");
         assert_eq!(judge(20).unwrap().severity, Severity::Error);

@@ -37,7 +37,7 @@ use super::trust_manager::TrustManager;
 use super::validity::{Validity, validity};
 use super::verifiers::PeerVerifier;
 use crate::common::config::{ClientAuth, TlsSettings, TlsSide};
-use crate::common::net::wire::Wire;
+use crate::common::net::wire::{TlsHandshake, TlsProgress, Wire};
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::sync::{Mutex, Rank};
 
@@ -109,12 +109,25 @@ impl TlsContext {
         hosts: Vec<String>,
         deadline: Instant,
     ) -> io::Result<()> {
+        let Accepting { handshake, verifier } = self.begin_to_accept(wire, hosts)?;
+        wire.start_tls(handshake, deadline).map_err(|error| verifier.explain(error))
+    }
+
+    /// The same for a caller that does not wait for the other side.
+    pub fn begin_to_accept(&self, wire: &Wire, hosts: Vec<String>) -> io::Result<Accepting> {
         let (identity, verifier) = self.verifier_of_client(wire, hosts)?;
         if !self.accepts {
             return Err(io::Error::other("a client cannot accept"));
         }
-        let config = |hello: ClientHello<'_>| identity.server_config(&hello, Arc::clone(&verifier));
-        wire.accept_tls(config, deadline).map_err(|error| verifier.explain(error))
+        let own_verifier = Arc::clone(&verifier);
+        let config = move |hello: ClientHello<'_>| identity.server_config(&hello, own_verifier);
+        Ok(Accepting { handshake: TlsHandshake::accepting(config), verifier })
+    }
+
+    /// Whether the check of a client's certificate may wait for a CRL, an OCSP responder or DNS.
+    pub fn asks_other_servers(&self) -> bool {
+        self.revocation.is_some()
+            || (self.settings.verifies_client_names() && self.settings.looks_up_names())
     }
 
     /// Checks the certificates that a client has shown in the handshake of another context, as
@@ -155,7 +168,8 @@ impl TlsContext {
     pub fn connect(&self, wire: &Wire, host: &str, deadline: Instant) -> io::Result<()> {
         let (session, verifier) =
             self.begin(wire.peer_addr()?.ip(), host, wire.end_signal().clone())?;
-        wire.start_tls(session.into(), deadline).map_err(|error| verifier.explain(error))
+        wire.start_tls(TlsHandshake::of(session.into()), deadline)
+            .map_err(|error| verifier.explain(error))
     }
 
     /// A session that has not begun, with a server at `address`, for a caller that drives many
@@ -233,6 +247,20 @@ impl TlsContext {
     ) -> Arc<PeerVerifier> {
         let trust = Arc::clone(trust);
         Arc::new(PeerVerifier::new(trust, self.revocation.clone(), client_auth, host, end))
+    }
+}
+
+/// The handshake of an accepted connection.
+pub struct Accepting {
+    handshake: TlsHandshake,
+    verifier: Arc<PeerVerifier>,
+}
+
+impl Accepting {
+    /// See [`Wire::continue_tls`]. The text of an error says why a certificate was refused.
+    pub fn go_on(&mut self, wire: &Wire, received: &[u8]) -> io::Result<TlsProgress> {
+        wire.continue_tls(&mut self.handshake, received)
+            .map_err(|error| self.verifier.explain(error))
     }
 }
 

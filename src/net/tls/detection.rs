@@ -16,6 +16,15 @@ pub fn is_tls(header: [u8; HEADER_BYTES]) -> bool {
     is_record_type(kind) && major == 3 && (high, low) != (0, 0)
 }
 
+/// As [`detect`], for the bytes that were read so far. `None` if they are too few.
+#[must_use]
+pub fn detect_in(bytes: &[u8]) -> Option<bool> {
+    if !is_record_type(*bytes.first()?) {
+        return Some(false);
+    }
+    bytes.first_chunk().copied().map(is_tls)
+}
+
 fn is_record_type(byte: u8) -> bool {
     (0x14..=0x18).contains(&byte)
 }

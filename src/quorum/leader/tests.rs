@@ -26,7 +26,7 @@ use crate::proto::messages::{
 };
 use crate::proto::quorum::QuorumPacket;
 use crate::proto::{Acl, Epoch, OpCode, SessionId, TxnLogEntry, Zxid};
-use crate::server::cnxn::accept_thread::ClientListener;
+use crate::server::cnxn::accept::accept_thread::ClientListener;
 use crate::server::server_cnxn_factory::ServerCnxnFactory;
 use crate::storage::epoch_files::EpochFiles;
 use crate::storage::quorum_database::QuorumDatabase;

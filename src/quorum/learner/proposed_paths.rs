@@ -16,7 +16,7 @@ use std::time::Duration;
 use crate::common::hashing::FastState;
 use crate::common::time;
 use crate::proto::{Txn, TxnLogEntry, Zxid};
-use crate::server::cnxn::read_turns::end_turn;
+use crate::server::cnxn::own_thread::read_turns::end_turn;
 use crate::server::request_body::RequestBody;
 use crate::server::state::zk_database::ZkDatabase;
 

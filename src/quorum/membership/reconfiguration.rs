@@ -25,7 +25,7 @@ use crate::common::log::client_lines::Shown;
 use crate::common::net::net_utils::HostPort;
 use crate::common::sync::{Mutex, Rank};
 use crate::proto::{Epoch, ServerId, Zxid};
-use crate::server::cnxn::client_ports::ClientPorts;
+use crate::server::cnxn::accept::client_ports::ClientPorts;
 use crate::verifier::{QuorumVerifier, VerifierOptions};
 use crate::zab::Membership;
 

@@ -36,7 +36,7 @@ use crate::metrics::ServerMetrics;
 use crate::persistence::real_disk::RealDisk;
 use crate::persistence::{FileSnap, PersistenceError, VERSION_DIR};
 use crate::proto::{ServerId, Zxid};
-use crate::server::cnxn::client_ports::ClientPorts;
+use crate::server::cnxn::accept::client_ports::ClientPorts;
 use crate::server::cnxn::server_slot::ServerSlot;
 use crate::server::live_settings::LiveQuorumSettings;
 use crate::server::state::server_role::ServerRole;

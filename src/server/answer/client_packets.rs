@@ -2,24 +2,23 @@
 //! its connections see it.
 //!
 //! If nothing of its session is in flight, the thread that has received a read answers it at once.
-//! All other requests go through the chain. This is the way on a connection's thread;
-//! [`inline_batches`] is the way for connections that have none.
+//! All other requests go through the chain. This is the way on a connection's thread and on a worker;
+//! [`inline_batches`] is the way in the selector.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::accept_request::{NotAccepted, accept_request, chain_request};
 use super::connect;
 use super::eager_acl_check;
 use super::inline_batches;
-use super::listing_space::{wait_for_answers, wait_for_space};
+use super::listing_space::{defer_until_answers, reserve_space};
 use super::long_listing::estimate_listing;
 use super::metering;
 use super::replies::{self, ReadRequest};
 use super::sasl_packets;
-use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
+use crate::cnxn::cnxn_handler::{Attempt, CnxnHandler, Deferral, InlineBatch, Processed};
 use crate::cnxn::disconnect::Disconnect;
-use crate::cnxn::read_turns::{end_reads, end_turn};
+use crate::cnxn::own_thread::read_turns::{end_reads, end_turn};
 use crate::cnxn::server_cnxn::{Reply, ReplyBody, ServerCnxn};
 use crate::command::four_letter_commands;
 use crate::common::config::ServerConfig;
@@ -28,6 +27,7 @@ use crate::common::time;
 use crate::jute::Input;
 use crate::metrics::ServerMetrics;
 use crate::proto::{Code, OpCode, Zxid};
+use crate::request::Request;
 use crate::request_body::RequestBody;
 use crate::session::Session;
 use crate::state::zookeeper_server::ZooKeeperServer;
@@ -76,8 +76,11 @@ impl CnxnHandler for ZooKeeperServer {
         &self,
         cnxn: &Arc<ServerCnxn>,
         packet: &[u8],
-    ) -> Result<(), Disconnect> {
-        receive(self)?;
+        attempt: &mut Attempt,
+    ) -> Processed {
+        if let Some(deferral) = receive(self, cnxn, packet, attempt)? {
+            return Ok(Some(deferral));
+        }
         connect::process_connect_request(self, cnxn, packet)
     }
 
@@ -85,23 +88,27 @@ impl CnxnHandler for ZooKeeperServer {
         &self,
         cnxn: &Arc<ServerCnxn>,
         packet: &[u8],
+        attempt: &mut Attempt,
         scratch: &mut Vec<u8>,
-    ) -> Result<(), Disconnect> {
-        receive(self)?;
+    ) -> Processed {
+        if let Some(deferral) = receive(self, cnxn, packet, attempt)? {
+            return Ok(Some(deferral));
+        }
         let mut input = Input::new(packet, self.limits());
         let (xid, op) = (input.read_i32()?, input.read_i32()?);
         match OpCode::from_i32(op) {
-            Some(OpCode::Auth) => connect::process_auth(self, cnxn, xid, &mut input),
+            Some(OpCode::Auth) => connect::process_auth(self, cnxn, xid, &mut input)?,
             Some(OpCode::Sasl) => {
                 end_turn(); // Kerberos reads files.
-                sasl_packets::process_sasl(self, cnxn, xid, &mut input)
+                sasl_packets::process_sasl(self, cnxn, xid, &mut input)?;
             }
-            _ => submit_request(self, cnxn, (xid, op), &mut input, scratch),
+            _ => return submit_request(self, cnxn, (xid, op), &mut input, attempt, scratch),
         }
+        Ok(None)
     }
 
     fn handle_at_once(&self, batches: &mut [InlineBatch<'_>], scratch: &mut Vec<u8>) {
-        // A client under a rate limit may have to wait, so its frames are left for a thread.
+        // A client under a rate limit may have to wait, so its frames are left for a worker.
         let mut limited = Vec::new();
         if self.cnxns().rate_limits().is_active() {
             limited.extend(batches.iter_mut().map(|batch| {
@@ -115,8 +122,8 @@ impl CnxnHandler for ZooKeeperServer {
         }
     }
 
-    fn delay(&self, cnxn: &Arc<ServerCnxn>, packet: &[u8], is_connect: bool) -> Option<Duration> {
-        metering::delay(self, cnxn, packet, is_connect)
+    fn has_capacity(&self, cnxn: &ServerCnxn, bytes: i64) -> bool {
+        self.intake().admission().can_decide(cnxn.gate(), bytes)
     }
 
     fn request_capacity(&self) -> usize {
@@ -158,13 +165,23 @@ impl CnxnHandler for NoRoleHandler {
     }
 }
 
-/// Handles a received packet.
-fn receive(server: &ZooKeeperServer) -> Result<(), Disconnect> {
+/// Holds a packet against the rate limits, and then counts it.
+fn receive(
+    server: &ZooKeeperServer,
+    cnxn: &ServerCnxn,
+    packet: &[u8],
+    attempt: &mut Attempt,
+) -> Processed {
     if !server.is_running() {
         return Err(Disconnect::NotRunning);
     }
-    server.stats().add_packets_received(1);
-    Ok(())
+    let deferral = metering::defer(server, cnxn, packet, attempt);
+    if deferral.is_none() && !std::mem::replace(&mut attempt.is_counted, true) {
+        cnxn.packets_received_add(1);
+        server.stats().add_packets_received(1);
+        server.metrics().bytes_received_count.add(4 + packet.len() as i64);
+    }
+    Ok(deferral)
 }
 
 /// Handles a request other than auth and SASL packets. `Err` ends the connection.
@@ -173,10 +190,12 @@ fn submit_request(
     cnxn: &Arc<ServerCnxn>,
     (xid, op): (i32, i32),
     input: &mut Input<'_>,
+    attempt: &mut Attempt,
     scratch: &mut Vec<u8>,
-) -> Result<(), Disconnect> {
+) -> Processed {
     let now_ns = time::elapsed_ns();
     let now_ms = ElapsedMs::from_ns(now_ns);
+    let created_ns = *attempt.created_ns.get_or_insert(now_ns);
     let session = match accept_request(server, cnxn, now_ms) {
         Ok(session) => session,
         Err(NotAccepted::Unauthenticated) => {
@@ -184,7 +203,7 @@ fn submit_request(
         }
         Err(NotAccepted::Dropped) => {
             log::debug!("Dropping request of session {}", cnxn.session_id());
-            return Ok(());
+            return Ok(None);
         }
     };
     let bytes = input.rest();
@@ -204,10 +223,15 @@ fn submit_request(
     }
     let estimate = estimate_listing(server, &body);
     let listing_bytes = estimate.bytes;
-    let _reservation = wait_for_space(server, cnxn, session, listing_bytes);
-    if estimate.is_long(&body) {
-        wait_for_answers(server, cnxn, session);
+    if estimate.is_long(&body)
+        && let Some(deferral) = defer_until_answers(cnxn, session, attempt)
+    {
+        return Ok(Some(deferral));
     }
+    let _reservation = match reserve_space(server, cnxn, session, listing_bytes, attempt) {
+        Ok(reservation) => reservation,
+        Err(deferral) => return Ok(Some(deferral)),
+    };
     if session.in_flight() == 0 && server.is_direct_read(&body) && !session.has_moved() {
         let children = estimate.names(server, &cnxn.auth_info(), &body);
         let request = ReadRequest {
@@ -215,15 +239,25 @@ fn submit_request(
             session_id: session.id(),
             xid,
             body: &body,
-            created_ms: now_ms,
+            created_ms: ElapsedMs::from_ns(created_ns),
             watches_set: 0,
             children: children.as_deref(),
         };
         read_at_once(server, request, scratch);
-        return Ok(());
+        return Ok(None);
     }
     end_reads();
-    submit_to_chain(server, cnxn, session, xid, body, (bytes, listing_bytes), now_ns)
+    if server.checks_writes_eagerly()
+        && session.in_flight() == 0
+        && !eager_acl_check::auth_write_request(server, cnxn, xid, &body, now_ms)
+    {
+        return Ok(None);
+    }
+    let large_permit = server.intake().admission().admit_size(bytes.len());
+    let large_permit = large_permit.map_err(|_| Disconnect::LargeRequest)?;
+    let mut request = chain_request(server, cnxn, xid, body, (bytes, listing_bytes), created_ns);
+    request.large_permit = large_permit;
+    submit_to_chain(server, cnxn, session, request, attempt.may_block, now_ms)
 }
 
 /// Answers a read. Releases the tree's guard now and then during a long setWatches.
@@ -244,25 +278,10 @@ fn submit_to_chain(
     server: &ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,
     session: &Arc<Session>,
-    xid: i32,
-    body: RequestBody,
-    (bytes, listing_bytes): (&[u8], usize),
-    now_ns: i64,
-) -> Result<(), Disconnect> {
-    let now_ms = ElapsedMs::from_ns(now_ns);
-    if server.checks_writes_eagerly()
-        && session.in_flight() == 0
-        && !eager_acl_check::auth_write_request(server, cnxn, xid, &body, now_ms)
-    {
-        return Ok(());
-    }
-    let large_permit = server
-        .intake()
-        .admission()
-        .admit_size(bytes.len())
-        .map_err(|_| Disconnect::LargeRequest)?;
-    let mut request = chain_request(server, cnxn, xid, body, (bytes, listing_bytes), now_ns);
-    request.large_permit = large_permit;
+    mut request: Box<Request>,
+    may_block: bool,
+    now_ms: ElapsedMs,
+) -> Processed {
     if request.body.is_write() {
         match server.role().check_upgrade_session(&request) {
             Ok(None) => {}
@@ -272,8 +291,17 @@ fn submit_to_chain(
         request.is_local_session =
             matches!(request.body, RequestBody::CloseSession) && server.is_local(&request);
     }
-    if server.intake().admit(cnxn, session, request) {
-        return Ok(());
+    let intake = server.intake();
+    let bytes = request.chain_bytes;
+    let is_admitted = if may_block && !intake.admission().needs_queue(cnxn.gate(), bytes) {
+        Some(intake.admit(cnxn, session, request))
+    } else {
+        let waited_ms = now_ms - request.created_ms;
+        intake.try_admit(cnxn, session, request, waited_ms)
+    };
+    let Some(is_admitted) = is_admitted else { return Ok(Some(Deferral::Capacity(bytes))) };
+    if is_admitted {
+        return Ok(None);
     }
     // After a dropped request all later ones must be dropped, to keep their order.
     cnxn.set_invalid();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::auth::{AuthContext, AuthServer, AuthenticationProvider};
 use crate::client_line;
+use crate::cnxn::cnxn_handler::{Deferral, Processed};
 use crate::cnxn::cnxn_table::CnxnTable;
 use crate::cnxn::disconnect::Disconnect;
 use crate::cnxn::server_cnxn::ServerCnxn;
@@ -26,9 +27,13 @@ pub fn process_connect_request(
     server: &ZooKeeperServer,
     cnxn: &Arc<ServerCnxn>,
     frame: &[u8],
-) -> Result<(), Disconnect> {
+) -> Processed {
     let request = ConnectRequest::decode(&mut Input::new(frame, server.limits()))?;
     let id = request.session_id;
+    // Before anything else, which must not happen twice.
+    if id.0 == 0 && !server.intake().admission().can_decide(cnxn.gate(), 0) {
+        return Ok(Some(Deferral::Capacity(0)));
+    }
     cnxn.set_has_read_only(request.read_only.is_some());
     if !server.admits_connection(id) {
         return Err(Disconnect::Throttled);
@@ -62,7 +67,7 @@ pub fn process_connect_request(
     let timeout_ms = request.timeout_ms.max(min_ms).min(max_ms);
     cnxn.set_session_timeout_ms(timeout_ms);
     if id.0 == 0 {
-        return create_session(server, cnxn, timeout_ms);
+        return create_session(server, cnxn, timeout_ms).map(|()| None);
     }
     server.role().validate_session(id).map_err(Disconnect::Refused)?;
     server.metrics().connection_revalidate_count.increment();
@@ -83,9 +88,9 @@ pub fn process_connect_request(
     let session = match revalidation {
         Revalidation::Valid(session) => Some(session),
         Revalidation::Invalid => None,
-        Revalidation::Later => return Ok(()),
+        Revalidation::Later => return Ok(None),
     };
-    if attach(server, cnxn, id, session) { Ok(()) } else { Err(Disconnect::AfterFlush) }
+    if attach(server, cnxn, id, session) { Ok(None) } else { Err(Disconnect::AfterFlush) }
 }
 
 /// Binds the session `id` that a client asks for, and answers its connect request. Returns false if

@@ -2,7 +2,7 @@
 //!
 //! Pings and reads of one node are answered: all that have come at once, under one guard of the tree.
 //! Writes enter the chain, all at once, and so do reads after them. Everything that may take
-//! longer, or may have to wait, is left to a thread of the pool.
+//! longer, or may have to wait, is left to a worker.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::listing_space::guess_children_bytes;
 use super::long_listing::path_of;
 use super::replies::{self, ReadRequest};
 use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
-use crate::cnxn::quick_request::{QuickRequest, Route, classify};
+use crate::cnxn::selector::quick_request::{QuickRequest, Route, classify};
 use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::millis::ElapsedMs;
 use crate::common::time;

@@ -1,11 +1,11 @@
 //! Counts clients' requests for `top`, and holds them against the rate limits.
 
 use std::cell::LazyCell;
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::listing_space::wait_for_answers;
-use crate::cnxn::frame::split_frame;
+use super::listing_space::defer_until_answers;
+use crate::cnxn::cnxn_handler::{Attempt, Deferral};
+use crate::cnxn::reader::frame::split_frame;
 use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::cnxn::traffic::Activity;
 use crate::common::millis::ElapsedMs;
@@ -57,26 +57,44 @@ pub(super) fn answered(
     }
 }
 
-/// Counts a packet against the limits, and returns how long it has to wait.
-pub(super) fn delay(
+/// Counts a packet against the limits, once, and says whether it has to wait.
+#[inline]
+pub(super) fn defer(
     server: &ZooKeeperServer,
-    cnxn: &Arc<ServerCnxn>,
+    cnxn: &ServerCnxn,
     packet: &[u8],
-    is_connect: bool,
-) -> Option<Duration> {
+    attempt: &mut Attempt,
+) -> Option<Deferral> {
+    let limits = server.cnxns().rate_limits();
+    if !limits.is_active() || attempt.is_metered {
+        return None;
+    }
+    // Replies count when they are made. Reads after a write would all be admitted before that.
+    if let Some(session) = cnxn.session().filter(|_| has_limited_reply(server, cnxn, packet))
+        && let Some(deferral) = defer_until_answers(cnxn, session, attempt)
+    {
+        return Some(deferral);
+    }
+    attempt.is_metered = true;
+    let delay = delay(server, cnxn, packet).filter(|delay| !delay.is_zero())?;
+    Some(Deferral::Rate { until: Instant::now() + delay, version: limits.version() })
+}
+
+fn has_limited_reply(server: &ZooKeeperServer, cnxn: &ServerCnxn, packet: &[u8]) -> bool {
+    let mut is_limited = false;
+    select(server, cnxn, packet, |it, body| {
+        is_limited |= it.bytes.is_some() && !it.is_report_only && !body.is_write();
+    });
+    is_limited
+}
+
+/// How long the packet has to wait; `None` if no limit applies to it.
+fn delay(server: &ZooKeeperServer, cnxn: &ServerCnxn, packet: &[u8]) -> Option<Duration> {
     let mut wait_ns = None;
     let mut admit = |it: &RateLimit, operations| {
         wait_ns = wait_ns.max(Some(it.admit((operations, packet.len()), time::elapsed_ns())));
     };
-    let timeout_ms = if !is_connect {
-        let mut awaits_replies = false;
-        select(server, cnxn, packet, |it, body| {
-            awaits_replies |= it.bytes.is_some() && !it.is_report_only && !body.is_write();
-        });
-        // Replies count when they are made. Reads after a write would all be admitted before that.
-        if let Some(session) = cnxn.session().filter(|_| awaits_replies) {
-            wait_for_answers(server, cnxn, session);
-        }
+    let timeout_ms = if cnxn.session().is_some() {
         select(server, cnxn, packet, |it, body| admit(it, body.paths().count().max(1)));
         cnxn.session_timeout_ms()
     } else {

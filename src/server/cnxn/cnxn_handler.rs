@@ -4,7 +4,7 @@
 //! this trait, and nothing about requests. Each call passes a whole packet.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::Instant;
 
 use super::disconnect::Disconnect;
 use super::server_cnxn::ServerCnxn;
@@ -19,8 +19,39 @@ pub struct InlineBatch<'a> {
     pub waits_for_capacity: bool,
 }
 
-/// The thread that reads from the connection calls these methods, without holding a lock. The
-/// defaults are for the time without a server, when only four-letter words are answered.
+/// What a packet has to wait for. The handler gets it again afterwards, and no later one before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Deferral {
+    /// Capacity in the chain, for a request of so many bytes.
+    Capacity(i64),
+    /// Space for a long reply, until this time at most.
+    Space(Instant),
+    /// The answers to the session's earlier requests, until this time at most.
+    Answers(Instant),
+    /// Its time under the rate limits, unless they change from this version.
+    Rate { until: Instant, version: u64 },
+}
+
+/// The outcome for a packet: `None` if it is handled. An error ends the connection.
+pub type Processed = Result<Option<Deferral>, Disconnect>;
+
+/// What the handler keeps about one packet while that is deferred.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Attempt {
+    /// Whether the calling thread serves only this connection, and so may wait for the chain.
+    pub may_block: bool,
+    /// Whether the packet counts against the rate limits.
+    pub is_metered: bool,
+    /// Whether it counts as received.
+    pub is_counted: bool,
+    /// When it became a request, by the elapsed clock.
+    pub created_ns: Option<i64>,
+    /// When it stops waiting for space and for answers.
+    pub deadline: Option<Instant>,
+}
+
+/// The thread that reads from the connection calls these methods, without holding a lock. None
+/// of them waits for a client. The defaults are for the time without a server, when only four-letter words are answered.
 pub trait CnxnHandler: Send + Sync {
     /// The answer to the four-letter word at the start of `received`, which has at least four
     /// bytes. The caller sends it and closes the connection. `None` if it is not a four letter
@@ -52,24 +83,14 @@ pub trait CnxnHandler: Send + Sync {
     /// Counts a client without TLS, on a port that takes both.
     fn count_plain_connection(&self, _cnxn: &ServerCnxn) {}
 
-    /// Counts a packet against the rate limits, before it is handled. Returns how long it has to wait;
-    /// `None` if no limit applies to it.
-    fn delay(
-        &self,
-        _cnxn: &Arc<ServerCnxn>,
-        _packet: &[u8],
-        _is_connect: bool,
-    ) -> Option<Duration> {
-        None
-    }
-
     /// Handles the first packet of a client. The answer may come later; until then nothing else of
     /// this client is processed.
     fn process_connect_request(
         &self,
         _cnxn: &Arc<ServerCnxn>,
         _packet: &[u8],
-    ) -> Result<(), Disconnect> {
+        _attempt: &mut Attempt,
+    ) -> Processed {
         Err(Disconnect::NotRunning)
     }
 
@@ -79,8 +100,9 @@ pub trait CnxnHandler: Send + Sync {
         &self,
         _cnxn: &Arc<ServerCnxn>,
         _packet: &[u8],
+        _attempt: &mut Attempt,
         _scratch: &mut Vec<u8>,
-    ) -> Result<(), Disconnect> {
+    ) -> Processed {
         Err(Disconnect::NotRunning)
     }
 
@@ -93,13 +115,18 @@ pub trait CnxnHandler: Send + Sync {
     /// tree, and on a learner for a moment for a commit.
     fn handle_at_once(&self, _batches: &mut [InlineBatch<'_>], _scratch: &mut Vec<u8>) {}
 
+    /// Whether a request that was deferred for [`Deferral::Capacity`] need not wait any more.
+    fn has_capacity(&self, _cnxn: &ServerCnxn, _bytes: i64) -> bool {
+        true
+    }
+
     /// About the number of requests that the chain has capacity for; 0 while it is nearly full.
     fn request_capacity(&self) -> usize {
         usize::MAX
     }
 
     /// Whether [`CnxnHandler::handle_at_once`] puts requests into the chain. If not, every write
-    /// needs a thread.
+    /// needs a worker.
     fn can_submit_without_blocking(&self) -> bool {
         false
     }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::Instant;
 
 use super::outbox::Flush;
-use super::selector_thread::SelectorHandle;
+use super::selector::selector_thread::SelectorHandle;
 use super::server_cnxn::ServerCnxn;
 use super::traffic::Traffic;
 use super::unsent::UnsentTotal;

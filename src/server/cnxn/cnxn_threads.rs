@@ -1,24 +1,31 @@
-//! The threads of all connections (`NIOServerCnxnFactory.WorkerService`). They belong to no listener,
-//! so that a port can move while its clients stay.
+//! Starts and stops the threads of all connections. They belong to no listener, so that a port can
+//! move while its clients stay.
 
 use std::io;
 use std::num::NonZero;
 use std::os::fd::RawFd;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::client_tls::Security;
-use super::cnxn_pool::{CnxnPool, Job};
-use super::cnxn_thread::Start;
-use super::idleness::IdleLimits;
-use super::open_cnxn::OpenCnxn;
-use super::parked_thread;
+use super::own_thread::own_threads::OwnThreads;
+use super::reader::cnxn_reader::CnxnReader;
+use super::reader::open_cnxn::OpenCnxn;
+use super::selector::inbox::Selectors;
+use super::selector::parked_thread::{self, Destinations};
 use super::server_slot::ServerSlot;
+use super::workers::worker_service::Workers;
+use crate::common::config::ConnectionSettings;
 use crate::common::os::file_limit;
 use crate::common::os::thread_limit::thread_limit;
+use crate::common::spare_threads;
 use crate::common::sync::{Mutex, Rank};
-use crate::common::thread::{self, OwnedThread};
+use crate::common::thread::OwnedThread;
 
+/// Further cores get no selector and no workers. So many selectors answer some 5 million reads a second.
+const CORES_MAX: usize = 16;
+/// A core gets them only if the system allows so many threads for it.
+const THREADS_PER_CORE: u64 = 32;
 /// The number of file descriptors to keep for logs, snapshots and other servers. If the server
 /// could not open its next log, it would end. Half of the limit if that is less.
 const RESERVED_FILES: RawFd = 64;
@@ -31,31 +38,35 @@ pub(super) struct CnxnThreads {
     slot: Arc<ServerSlot>,
     /// File descriptors from this number on are reserved.
     client_files: RawFd,
-    pool: Arc<CnxnPool>,
-    /// Empty after the end.
-    listen_to_parked: Mutex<Vec<OwnedThread>>,
+    selectors: Selectors,
+    own_threads: Arc<OwnThreads>,
+    /// The workers, and then the selectors. Empty after the end.
+    fixed: Mutex<Vec<OwnedThread>>,
 }
 
 impl CnxnThreads {
-    /// Starts the threads `CnxnReserve` and `ParkedCnxns`, for the connections of `slot`.
+    /// Starts the workers and the threads `ParkedCnxns`, for the connections of `slot`.
     pub(super) fn start(slot: &Arc<ServerSlot>) -> io::Result<CnxnThreads> {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let dedicated = slot.config().connections.dedicated_connection_threads as usize;
-        let pool = Arc::new(CnxnPool::new(cores, thread_limit().map(|it| it.threads), dedicated)?);
-        let limits = IdleLimits::new(slot.config().connections.idle_connection_park_ms);
+        let shared_cores = shared_cores(cores, thread_limit().map(|it| it.threads));
+        let (selectors, inboxes) = Selectors::new(shared_cores)?;
+        let settings = &slot.config().connections;
+        let own_threads = OwnThreads::new(own_threads_max(settings), cores, selectors.clone());
         let mut threads = CnxnThreads {
             slot: Arc::clone(slot),
             client_files: client_files(file_limit::current()),
-            pool,
-            listen_to_parked: Mutex::new(Rank::Leaf, Vec::new()),
+            selectors: selectors.clone(),
+            own_threads: Arc::clone(&own_threads),
+            fixed: Mutex::new(Rank::Leaf, Vec::new()),
         };
-        threads.pool.start_reserve()?;
-        for number in 0..threads.pool.parked().len() {
-            let pool = Arc::clone(&threads.pool);
-            let body = move || parked_thread::run(&pool, number, limits);
-            let thread = thread::spawn(format!("ParkedCnxns-{number}"), thread::STACK_BYTES, body)?;
-            threads.listen_to_parked.get_mut().push(thread);
+        let fixed = threads.fixed.get_mut();
+        let workers =
+            Workers::start(shared_cores, slot.config().has_client_tls(), &selectors, fixed)?;
+        let to = Destinations { selectors, own_threads, workers };
+        for (number, inbox) in inboxes.into_iter().enumerate() {
+            fixed.push(parked_thread::start(number, inbox, to.clone())?);
         }
+        report_spare_threads(settings);
         Ok(threads)
     }
 
@@ -68,25 +79,23 @@ impl CnxnThreads {
         self.client_files
     }
 
-    /// Serves an accepted connection on a thread, until it ends. Errors:
-    /// [`stop`](Self::stop) was called. Then the connection is closed.
-    pub(super) fn serve(&self, open: OpenCnxn, security: Security) -> io::Result<()> {
-        let job = Job::Serve(open, Start::Accepted(security, Instant::now()));
-        self.pool.give(job).map_err(|(_job, error)| error)
+    /// Serves an accepted connection until it ends. After [`stop`](Self::stop) it is closed.
+    pub(super) fn serve(&self, open: OpenCnxn, security: Security) {
+        self.selectors.park(CnxnReader::new(open, security));
     }
 
     /// Closes all connections and joins their threads. Call it when nobody accepts any more.
     pub(super) fn stop(&self) {
-        let mut threads = self.pool.end();
-        let listening = std::mem::take(&mut *self.listen_to_parked.lock());
-        drop(listening);
+        self.selectors.stop();
+        let mut fixed = std::mem::take(&mut *self.fixed.lock());
         let mut pause = PAUSE;
-        while !threads.is_empty() {
+        // No connection gets its own thread once the selectors have ended.
+        while !fixed.is_empty() || !self.own_threads.stop() {
             // The table may have lacked connections that were accepted just now, so close again.
             self.slot.cnxns().close_all();
-            threads.retain(|thread| !thread.is_finished());
             std::thread::park_timeout(pause);
             pause = PAUSE_MAX.min(pause * 2);
+            fixed.retain(|thread| !thread.is_finished());
         }
     }
 }
@@ -94,6 +103,30 @@ impl CnxnThreads {
 impl Drop for CnxnThreads {
     fn drop(&mut self) {
         self.stop();
+    }
+}
+
+/// The number of cores that get a selector and workers, if the process may have `limit` threads.
+fn shared_cores(cores: usize, limit: Option<u64>) -> usize {
+    let allowed = limit.and_then(|limit| usize::try_from(limit / THREADS_PER_CORE).ok());
+    cores.min(allowed.unwrap_or(cores)).clamp(1, CORES_MAX)
+}
+
+fn own_threads_max(settings: &ConnectionSettings) -> usize {
+    match settings.idle_connection_park_ms {
+        ..=0 => usize::MAX,
+        _ => settings.dedicated_connection_threads as usize,
+    }
+}
+
+fn report_spare_threads(settings: &ConnectionSettings) {
+    spare_threads::measure();
+    let possible = spare_threads::count();
+    let dedicated = settings.dedicated_connection_threads as usize;
+    if possible < dedicated {
+        log::info!(
+            "Only {possible} of {dedicated} dedicatedConnectionThreads are used, because the system limits threads (ulimit -u, pids.max)"
+        );
     }
 }
 
@@ -108,41 +141,57 @@ fn client_files(limit: Option<u64>) -> RawFd {
 mod tests {
     use std::io::{Read, Write};
     use std::net::{Shutdown, TcpStream};
-    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-    use super::super::parked_cnxns::ParkedCnxns;
     use super::*;
-    use crate::cnxn::cnxn_handler::{CnxnHandler, InlineBatch};
+    use crate::cnxn::cnxn_handler::{Attempt, CnxnHandler, Deferral, InlineBatch, Processed};
     use crate::cnxn::disconnect::Disconnect;
-    use crate::cnxn::frame::split_frame;
+    use crate::cnxn::reader::frame::split_frame;
     use crate::cnxn::server_cnxn::ServerCnxn;
     use crate::common::config::ServerConfig;
     use crate::common::millis::ElapsedMs;
     use crate::common::net::wire;
-    use crate::common::time::elapsed_ms;
     use crate::common::waiting::{TIMEOUT, wait_until};
     use crate::proto::SessionId;
     use crate::session::Session;
 
     const PING: &[u8] = b"\0\0\0\x08\xff\xff\xff\xfe\0\0\0\x0b";
-    const PONG: &[u8] = b"\0\0\0\x04pong";
+    const GET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x04";
+    const SYNC: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x09";
+    /// The length of the answer to a word: more than the sockets take.
+    const WORD_BYTES: usize = 32 << 20;
+    /// Clients never become idle.
+    const HOUR_MS: i32 = 3_600_000;
 
-    /// Sends every packet back.
+    /// Answers each packet with the first letter of its thread's name: `P` for the selector, `N` for a
+    /// worker and `C` for the connection's own.
     #[derive(Default)]
-    struct Echo {
-        /// Whether something of the sessions is in flight.
-        is_busy: AtomicBool,
+    struct Names {
         /// Whether the chain has no capacity.
         is_full: AtomicBool,
+        refusals: AtomicUsize,
     }
 
-    impl CnxnHandler for Echo {
+    impl Names {
+        /// Returns false if the packet has to wait for capacity.
+        fn answer(&self, cnxn: &ServerCnxn, packet: &[u8]) -> bool {
+            assert!(!packet.ends_with(b"!"), "a panic that a client causes");
+            if !self.has_capacity(cnxn, 0) {
+                self.refusals.fetch_add(1, Ordering::SeqCst);
+                return false;
+            }
+            cnxn.send_packet(&std::thread::current().name().unwrap().as_bytes()[..1]);
+            true
+        }
+    }
+
+    impl CnxnHandler for Names {
         fn answer_four_letter_word(
             &self,
             _: &ServerCnxn,
-            _: &[u8],
+            received: &[u8],
         ) -> Result<Option<String>, Disconnect> {
-            Ok(None)
+            Ok(received.starts_with(b"dump").then(|| "x".repeat(WORD_BYTES)))
         }
 
         fn is_running(&self) -> bool {
@@ -153,40 +202,42 @@ mod tests {
             &self,
             cnxn: &Arc<ServerCnxn>,
             packet: &[u8],
-        ) -> Result<(), Disconnect> {
+            _: &mut Attempt,
+        ) -> Processed {
             cnxn.set_session(Arc::new(Session::new(SessionId(1), 1000, ElapsedMs(0))));
-            cnxn.send_packet(packet);
+            self.answer(cnxn, packet);
             cnxn.establish();
-            Ok(())
+            Ok(None)
         }
 
         fn process_packet(
             &self,
             cnxn: &Arc<ServerCnxn>,
             packet: &[u8],
+            _: &mut Attempt,
             _: &mut Vec<u8>,
-        ) -> Result<(), Disconnect> {
-            cnxn.send_packet(packet);
-            Ok(())
+        ) -> Processed {
+            Ok((!self.answer(cnxn, packet)).then_some(Deferral::Capacity(0)))
         }
 
         /// Takes one frame of each client.
         fn handle_at_once(&self, batches: &mut [InlineBatch<'_>], _: &mut Vec<u8>) {
-            let is_full = self.is_full.load(Ordering::SeqCst);
-            for batch in batches.iter_mut().filter(|_| !self.is_busy.load(Ordering::SeqCst)) {
-                batch.waits_for_capacity = is_full && batch.cnxn.is_in_flight();
-                if batch.waits_for_capacity {
-                    continue;
+            for batch in batches {
+                let (packet, tail) = split_frame(batch.frames).unwrap();
+                batch.waits_for_capacity = !self.answer(batch.cnxn, packet);
+                if !batch.waits_for_capacity {
+                    batch.cnxn.flush();
+                    batch.frames = tail;
                 }
-                assert!(batch.frames.len() < 200, "a panic that a client causes");
-                batch.cnxn.send_packet(b"pong");
-                batch.cnxn.flush();
-                batch.frames = split_frame(batch.frames).unwrap().1;
             }
         }
 
+        fn has_capacity(&self, cnxn: &ServerCnxn, _: i64) -> bool {
+            !self.is_full.load(Ordering::SeqCst) || !cnxn.is_in_flight() || cnxn.is_stale()
+        }
+
         fn request_capacity(&self) -> usize {
-            if self.is_full.load(Ordering::SeqCst) { 0 } else { 1 }
+            usize::from(!self.is_full.load(Ordering::SeqCst))
         }
 
         fn can_submit_without_blocking(&self) -> bool {
@@ -196,214 +247,160 @@ mod tests {
 
     struct Fixture {
         slot: Arc<ServerSlot>,
-        echo: Arc<Echo>,
+        names: Arc<Names>,
         threads: CnxnThreads,
     }
 
     impl Fixture {
-        fn new(park_ms: i32) -> Fixture {
+        fn new(dedicated: i32, park_ms: i32) -> Fixture {
             let mut config = ServerConfig::default();
-            config.connections.dedicated_connection_threads = 2;
+            config.connections.dedicated_connection_threads = dedicated;
             config.connections.idle_connection_park_ms = park_ms;
-            let (config, echo) = (Arc::new(config), Arc::new(Echo::default()));
-            let slot = ServerSlot::new(config, Arc::default(), Vec::new(), echo.clone(), None);
-            slot.set_server(echo.clone());
+            let names = Arc::new(Names::default());
+            let slot =
+                ServerSlot::new(config.into(), Arc::default(), Vec::new(), names.clone(), None);
+            slot.set_server(names.clone());
             let threads = CnxnThreads::start(&slot).unwrap();
-            Fixture { slot, echo, threads }
+            Fixture { slot, names, threads }
         }
 
-        /// A client with a session.
-        fn connect(&self) -> TcpStream {
-            let (wire, mut client) = wire::testing::pair();
+        fn accept(&self) -> TcpStream {
+            let (wire, client) = wire::testing::pair();
             let cnxns = self.slot.cnxns();
             let remote = client.local_addr().unwrap();
             let id = cnxns.admit(remote.ip(), 0, 0).unwrap();
             let unsent = Arc::clone(cnxns.unsent());
             let cnxn = Arc::new(ServerCnxn::new(id, wire, remote, Vec::new(), unsent));
             cnxns.insert(&cnxn);
-            self.threads.serve(OpenCnxn::new(&self.slot, cnxn), Security::Plain).unwrap();
+            self.threads.serve(OpenCnxn::new(&self.slot, cnxn), Security::Plain);
             client.set_read_timeout(Some(TIMEOUT)).unwrap();
-            exchange(&mut client, b"\0\0\0\x05hello", b"\0\0\0\x05hello");
             client
         }
 
-        fn parked(&self) -> usize {
-            self.threads.pool.parked().iter().map(|set| set.count(|_| true)).sum()
-        }
-
-        #[track_caller]
-        fn await_parked(&self, count: usize) {
-            wait_until(|| self.parked() == count);
-        }
-
-        /// Waits until so many are parked, and their next quick requests would not wake them.
-        #[track_caller]
-        fn await_silent(&self, count: usize) {
-            let limits = IdleLimits::new(self.slot.config().connections.idle_connection_park_ms);
-            let silent =
-                |set: &ParkedCnxns| set.count(|cnxn| !cnxn.is_active(elapsed_ms(), limits));
-            wait_until(|| self.threads.pool.parked().iter().map(silent).sum::<usize>() == count);
+        /// A client with a session.
+        fn connect(&self) -> TcpStream {
+            let client = self.accept();
+            assert_eq!(ask(&client, b"\0\0\0\x05hello"), 'P');
+            client
         }
     }
 
+    /// Sends the bytes, and returns the letter of the next answer.
     #[track_caller]
-    fn exchange(client: &mut TcpStream, request: &[u8], expected: &[u8]) {
+    fn ask(mut client: &TcpStream, request: &[u8]) -> char {
         client.write_all(request).unwrap();
-        let mut answer = vec![0; expected.len()];
+        let mut answer = [0; 5];
         client.read_exact(&mut answer).unwrap();
-        assert_eq!(answer, expected);
+        answer[4].into()
+    }
+
+    fn is_closed(mut client: &TcpStream) -> bool {
+        client
+            .read(&mut [0])
+            .map_or_else(|it| it.kind() == io::ErrorKind::ConnectionReset, |it| it == 0)
     }
 
     #[test]
-    fn a_silent_client_is_parked_until_it_sends() {
-        let fixture = Fixture::new(20);
-        let mut client = fixture.connect();
-        for _ in 0..3 {
-            fixture.await_parked(1);
-            exchange(&mut client, b"\0\0\0\x03one\0\0\0\x03two", b"\0\0\0\x03one\0\0\0\x03two");
+    fn only_connections_beyond_the_permits_share_threads() {
+        let fixture = Fixture::new(2, HOUR_MS);
+        let [first, second, third] = [(); 3].map(|()| fixture.connect());
+        assert_eq!(ask(&first, PING), 'P');
+        for (request, shared) in [(GET, 'P'), (SYNC, 'N'), (GET, 'P')] {
+            assert_eq!([&first, &second, &third].map(|it| ask(it, request)), ['C', 'C', shared]);
         }
-        // Beginning with a part of a frame, however long it takes.
-        fixture.await_parked(1);
-        client.write_all(b"\0\0\0\x05th").unwrap();
-        fixture.await_parked(0);
-        // Nothing must happen for longer than a silent client keeps its thread.
-        std::thread::sleep(Duration::from_millis(25));
-        assert_eq!(fixture.parked(), 0);
-        exchange(&mut client, b"ree", b"\0\0\0\x05three");
-        // Longer than the buffer.
-        fixture.await_parked(1);
-        let long = [&10_000u32.to_be_bytes()[..], &[7; 10_000]].concat();
-        exchange(&mut client, &long, &long);
-        fixture.await_parked(1);
+        // What the selector leaves follows on a worker.
+        assert_eq!([ask(&third, &GET.repeat(2)), ask(&third, b"")], ['P', 'N']);
+        drop(first);
+        wait_until(|| ask(&third, GET) == 'C');
     }
 
     #[test]
-    fn pings_need_no_thread_unless_a_request_is_in_flight() {
-        let fixture = Fixture::new(20);
-        let mut clients = [fixture.connect(), fixture.connect()];
-        fixture.await_silent(2);
-        for client in &mut clients {
-            exchange(client, PING, PONG);
+    fn a_silent_client_gives_its_thread_up_in_the_middle_of_a_frame() {
+        let long = [&100_000u32.to_be_bytes()[..], &[7; 100_000]].concat();
+        for (frame, cut) in [(SYNC, 2), (SYNC, 9), (&long[..], 50_000)] {
+            let fixture = Fixture::new(1, 200);
+            let [mut stalled, other] = [(); 2].map(|()| fixture.connect());
+            wait_until(|| ask(&stalled, GET) == 'C');
+            stalled.write_all(&frame[..cut]).unwrap();
+            wait_until(|| ask(&other, GET) == 'C');
+            assert_ne!(ask(&stalled, &frame[cut..]), 'P');
         }
-        fixture.await_silent(2);
-        fixture.echo.is_busy.store(true, Ordering::SeqCst);
-        exchange(&mut clients[0], PING, PING);
-        fixture.await_parked(2);
-        exchange(&mut clients[0], &[PING, PING].concat(), &[PING, PING].concat());
     }
 
     #[test]
     fn clients_wait_without_a_thread_while_the_chain_is_full() {
-        let fixture = Fixture::new(20);
-        let mut clients = [fixture.connect(), fixture.connect(), fixture.connect()];
-        fixture.await_silent(3);
-        fixture.echo.is_full.store(true, Ordering::SeqCst);
-        let mut cnxns = fixture.slot.cnxns().all();
-        cnxns.sort_by_key(|cnxn| cnxn.id());
-        let sessions: Vec<_> = cnxns.iter().map(|cnxn| cnxn.session().unwrap().clone()).collect();
-        for (client, session) in clients.iter_mut().zip(&sessions) {
-            session.request_started();
-            client.write_all(PING).unwrap();
+        for (dedicated, request) in [(0, GET), (0, SYNC), (1, SYNC)] {
+            let fixture = Fixture::new(dedicated, HOUR_MS);
+            let clients = Vec::from_iter((0..40).map(|_| fixture.connect()));
+            let cnxns = fixture.slot.cnxns().all();
+            fixture.names.is_full.store(true, Ordering::SeqCst);
+            for (mut client, cnxn) in clients.iter().zip(&cnxns) {
+                cnxn.session().unwrap().request_started();
+                client.write_all(request).unwrap();
+            }
+            wait_until(|| fixture.names.refusals.load(Ordering::SeqCst) == clients.len());
+            ask(&fixture.connect(), SYNC);
+            // One has nothing in flight any more.
+            cnxns[0].session().unwrap().request_finished();
+            ask(&clients[0], b"");
+            fixture.names.is_full.store(false, Ordering::SeqCst);
+            clients[1..].iter().for_each(|client| _ = ask(client, b""));
+            // The end of a server does not wait for capacity.
+            fixture.names.is_full.store(true, Ordering::SeqCst);
+            (&clients[1]).write_all(request).unwrap();
+            wait_until(|| fixture.names.refusals.load(Ordering::SeqCst) > clients.len());
+            fixture.slot.clear();
+            assert!(fixture.slot.cnxns().is_empty());
         }
-        fixture.await_parked(0);
-        // One is closed meanwhile, and one has nothing in flight any more.
-        cnxns[2].close();
-        assert_eq!(clients[2].read(&mut [0]).unwrap_or(0), 0);
-        sessions[1].request_finished();
-        exchange(&mut clients[1], b"", PONG);
-        fixture.echo.is_full.store(false, Ordering::SeqCst);
-        exchange(&mut clients[0], b"", PONG);
-        // They are listened to again. The end of a server does not wait for capacity.
-        fixture.await_silent(2);
-        fixture.echo.is_full.store(true, Ordering::SeqCst);
-        clients[0].write_all(PING).unwrap();
-        fixture.await_parked(1);
-        drop(cnxns);
-        fixture.slot.clear();
-        assert_eq!((fixture.slot.cnxns().len(), fixture.parked()), (0, 0));
     }
 
     #[test]
-    fn only_connections_beyond_the_permits_share_a_thread() {
-        const GET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x04";
-        const SYNC: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x09";
-        let fixture = Fixture::new(3_600_000);
-        let mut dedicated = [fixture.connect(), fixture.connect()];
-        let mut clients = [fixture.connect(), fixture.connect()];
-        let ask = |client: &mut TcpStream| {
-            client.write_all(GET).unwrap();
-            let mut answer = [0; 12];
-            client.read_exact(&mut answer[..8]).unwrap();
-            if answer[..8] != *PONG {
-                client.read_exact(&mut answer[8..]).unwrap();
-                assert_eq!(answer, GET);
+    fn a_long_answer_to_a_word_waits_for_its_client_without_a_worker() {
+        let fixture = Fixture::new(0, HOUR_MS);
+        let mut prober = fixture.accept();
+        prober.write_all(b"dump\n").unwrap();
+        prober.peek(&mut [0]).unwrap();
+        assert_eq!(ask(&fixture.connect(), SYNC), 'N');
+        assert_eq!(io::copy(&mut prober, &mut io::sink()).unwrap(), WORD_BYTES as u64);
+    }
+
+    #[test]
+    fn a_panic_ends_a_connection_and_no_thread() {
+        for (dedicated, request) in [(0, GET), (0, SYNC), (1, GET)] {
+            let fixture = Fixture::new(dedicated, HOUR_MS);
+            for _ in 0..40 {
+                let mut client = fixture.connect();
+                client.write_all(&[b"\0\0\0\x09", &request[4..], b"!"].concat()).unwrap();
+                assert!(is_closed(&client));
             }
-            answer[..8] == *PONG
-        };
-        for _ in 0..2 {
-            for client in &mut dedicated {
-                assert!((0..40).all(|_| !ask(client)));
-            }
-            for client in &mut clients {
-                for count in 1..=16 {
-                    assert!(!ask(client), "{count}");
-                }
-                assert!(ask(client));
-            }
-            fixture.await_parked(clients.len());
-            for client in &mut clients {
-                exchange(client, SYNC, SYNC);
-            }
-            fixture.await_parked(0);
+            ask(&fixture.connect(), request);
         }
-        // A parked connection gets the permit of one that has ended.
-        while !ask(&mut clients[0]) {}
-        drop(dedicated);
-        wait_until(|| !ask(&mut clients[0]));
-        assert!((0..40).all(|_| !ask(&mut clients[0])));
     }
 
     #[test]
-    fn writes_that_are_not_passed_on_follow_on_a_thread() {
-        const SET: &[u8] = b"\0\0\0\x08\0\0\0\x01\0\0\0\x05";
-        let fixture = Fixture::new(20);
-        let (mut client, mut other) = (fixture.connect(), fixture.connect());
-        fixture.await_silent(2);
-        exchange(&mut client, &[SET; 3].concat(), &[PONG, SET, SET].concat());
-        // A panic ends the connections of its round, and no others.
-        fixture.await_silent(2);
-        client.write_all(&[SET; 20].concat()).unwrap();
-        assert_eq!(client.read(&mut [0]).unwrap_or(0), 0);
-        fixture.await_silent(1);
-        exchange(&mut other, PING, PONG);
+    fn a_connection_ends_wherever_it_is() {
+        for dedicated in [0, 4] {
+            let fixture = Fixture::new(dedicated, HOUR_MS);
+            let clients = [(); 3].map(|()| fixture.connect());
+            clients.iter().for_each(|client| _ = ask(client, GET));
+            clients[0].shutdown(Shutdown::Write).unwrap();
+            assert!(is_closed(&clients[0]));
+            fixture.slot.cnxns().all().pop().unwrap().close();
+            assert!(is_closed(&clients[2]));
+            // Waits until the server serves none.
+            fixture.slot.clear();
+            assert!(fixture.slot.cnxns().is_empty() && is_closed(&clients[1]));
+            let last = fixture.connect();
+            ask(&last, GET);
+            fixture.threads.stop();
+            assert!(fixture.slot.cnxns().is_empty() && is_closed(&last));
+        }
     }
 
     #[test]
-    fn a_parked_connection_ends_like_any_other() {
-        let fixture = Fixture::new(20);
-        let clients = [fixture.connect(), fixture.connect(), fixture.connect()];
-        fixture.await_parked(3);
-        let cnxns = fixture.slot.cnxns();
-        clients[0].shutdown(Shutdown::Write).unwrap();
-        fixture.await_parked(2);
-        assert_eq!((&clients[0]).read(&mut [0]).unwrap(), 0);
-        let last = cnxns.all().pop().unwrap();
-        last.close();
-        assert_eq!((&clients[2]).read(&mut [0]).unwrap(), 0);
-        // Waits until the server serves none.
-        fixture.slot.clear();
-        assert_eq!((cnxns.len(), fixture.parked()), (0, 0));
-        assert_eq!((&clients[1]).read(&mut [0]).unwrap(), 0);
-    }
-
-    #[test]
-    fn the_end_of_the_threads_ends_parked_connections_too() {
-        let fixture = Fixture::new(20);
-        let mut client = fixture.connect();
-        fixture.await_parked(1);
-        fixture.threads.stop();
-        assert_eq!(client.read(&mut [0]).unwrap(), 0);
-        assert!(fixture.slot.cnxns().is_empty());
+    fn a_low_limit_on_threads_leaves_fewer_shared_ones() {
+        let limits = [None, Some(20), Some(100), Some(4096)];
+        assert_eq!(limits.map(|limit| shared_cores(64, limit)), [16, 1, 3, 16]);
     }
 
     #[test]

@@ -47,7 +47,7 @@ impl Disconnect {
     /// Reading has failed.
     pub fn of_read(error: io::Error) -> Disconnect {
         match error.kind() {
-            ErrorKind::ConnectionReset => Disconnect::EndOfStream,
+            ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof => Disconnect::EndOfStream,
             _ => Disconnect::Io(error),
         }
     }

@@ -42,19 +42,11 @@ pub fn drain(cnxns: &CnxnTable, time: Duration) {
     }
 }
 
-/// Called by the thread of a drained connection when it has read its last request. The connection
-/// closes after its last answer.
-pub(super) fn finish(cnxn: &ServerCnxn) {
-    let outbox = cnxn.outbox();
+/// How long a drained connection stays open after its last answer. Ask when it has read its last
+/// request.
+pub(super) fn time_after_answers(cnxn: &ServerCnxn) -> Duration {
     let is_busy = cnxn.is_in_flight() || has_just_asked(cnxn);
-    while cnxn.is_in_flight() && !outbox.is_closed() {
-        outbox.wait_until_closed(POLL_INTERVAL);
-    }
-    if is_busy {
-        outbox.wait_until_closed(LAST_ANSWERS_TIME);
-    }
-    cnxn.set_stale();
-    cnxn.close_after_flush();
+    if is_busy { LAST_ANSWERS_TIME } else { Duration::ZERO }
 }
 
 fn has_just_asked(cnxn: &ServerCnxn) -> bool {

@@ -318,15 +318,14 @@ impl Outbox {
         self.lock().unsent() > UNSENT_BYTES_MAX
     }
 
-    /// Waits until at most [`UNSENT_BYTES_MAX`] bytes are unsent, or the connection is closed.
-    pub fn wait_until_drained(&self) {
-        self.wait_for_room(None);
+    /// Whether it is full, and would still take further replies.
+    pub fn lacks_room(&self) -> bool {
+        lacks_room(&self.lock())
     }
 
-    /// The same, until the deadline at most.
-    pub fn wait_for_room(&self, deadline: Option<Instant>) {
-        self.queue
-            .wait_while(deadline, |queue| !queue.is_last() && queue.unsent() > UNSENT_BYTES_MAX);
+    /// Waits as long as it [lacks room](Self::lacks_room), until the deadline at most.
+    pub fn wait_for_room(&self, deadline: Instant) {
+        self.queue.wait_while(Some(deadline), lacks_room);
     }
 
     /// Called when the answer to the connect request is queued. The client's next packets may then
@@ -355,9 +354,9 @@ impl Outbox {
         is_ready && !self.is_closed()
     }
 
-    /// Waits for [`Outbox::establish`], or the end of the connection.
-    pub fn wait_until_established(&self) {
-        self.queue.wait_while(None, |queue| !queue.is_established);
+    /// Waits for [`Outbox::establish`], the end of the connection or the deadline.
+    pub fn wait_until_established(&self, deadline: Instant) {
+        self.queue.wait_while(Some(deadline), |queue| !queue.is_established);
     }
 
     /// Waits up to `timeout` for the end of the connection.
@@ -384,6 +383,10 @@ impl Outbox {
         }
         Flush::Closed
     }
+}
+
+fn lacks_room(queue: &Queue<OutboxState>) -> bool {
+    !queue.is_last() && queue.unsent() > UNSENT_BYTES_MAX
 }
 
 fn send_now(wire: &Wire, batch: &mut Batch) -> Sent {
@@ -625,9 +628,9 @@ mod tests {
             frame(&outbox, b"x!", Some(&megabyte));
             assert!(outbox.is_full());
             std::thread::scope(|scope| {
-                let waiter = scope.spawn(|| outbox.wait_until_drained());
+                let waiter = scope.spawn(|| outbox.wait_for_room(Instant::now() + 2 * TIMEOUT));
                 act(&outbox);
-                waiter.join().unwrap();
+                wait_until(|| waiter.is_finished());
             });
             assert_eq!(outbox.is_closing(), is_closing);
             outbox.close_now();

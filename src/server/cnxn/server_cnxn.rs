@@ -65,7 +65,7 @@ pub enum SaslExchange {
     Over,
 }
 
-/// A client's connection. One thread at a time reads from it (its `OpenCnxn` says which); any thread
+/// A client's connection. One thread at a time reads from it (its `CnxnReader` says which); any thread
 /// may append to the outbox.
 pub struct ServerCnxn {
     id: WatcherId,
@@ -152,7 +152,7 @@ impl ServerCnxn {
         self.remote
     }
 
-    /// The socket. One thread at a time may read from it, see `idleness`; others may poll.
+    /// The socket. One thread at a time may read from it; others may poll.
     pub fn wire(&self) -> &Wire {
         self.outbox.wire()
     }
@@ -259,11 +259,9 @@ impl ServerCnxn {
         self.outbox.establish();
     }
 
-    /// Waits for that. Answers outside the chain must not overtake it.
-    pub fn wait_until_established(&self) {
-        if !self.is_established.load(Ordering::Acquire) {
-            self.outbox.wait_until_established();
-        }
+    /// Whether that has happened. Answers outside the chain must not overtake it.
+    pub fn is_established(&self) -> bool {
+        self.is_established.load(Ordering::Acquire)
     }
 
     /// Whether the connection is at rest: the client has its session and all replies, and no

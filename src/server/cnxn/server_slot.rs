@@ -10,7 +10,8 @@
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU16, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::task::Poll;
+use std::time::{Duration, Instant};
 
 use crossbeam_utils::CachePadded;
 
@@ -18,7 +19,7 @@ use super::client_tls::ClientTls;
 use super::cnxn_handler::CnxnHandler;
 use super::cnxn_table::CnxnTable;
 use super::hold::{HoldLimits, close_when_due};
-use super::selector_thread::SelectorHandle;
+use super::selector::selector_thread::SelectorHandle;
 use crate::audit::ZkAuditProvider;
 use crate::common::config::{ListenerSettings, ServerConfig};
 use crate::common::log::rate_logger::RateLogger;
@@ -391,15 +392,21 @@ impl ServerSlot {
         self.may_go_on.notify_all();
     }
 
-    /// The server that goes on after `stopped` was paused or suspended. Waits for it as long as
-    /// connections are held, or the suspension lasts.
-    pub(super) fn await_server(&self, stopped: &Serving) -> Option<Serving> {
+    /// The server that goes on after `stopped` was paused or suspended. It is pending as long as
+    /// connections are held, or the suspension lasts. Waits for it if there is a `deadline`.
+    pub(super) fn next_server(
+        &self,
+        stopped: &Serving,
+        deadline: Option<Instant>,
+    ) -> Poll<Option<Serving>> {
         let is_suspended = |it: &Arc<CountedHandler>| it.is_suspended() && !it.is_paused();
         let mut state = self.state.lock();
         while state.is_holding || state.server.as_ref().is_some_and(is_suspended) {
-            self.may_go_on.wait(&mut state);
+            if deadline.is_none_or(|deadline| self.may_go_on.wait_until(&mut state, deadline)) {
+                return Poll::Pending;
+            }
         }
-        state.claim().filter(|next| stopped.is_paused() || next.is_same(stopped))
+        Poll::Ready(state.claim().filter(|next| stopped.is_paused() || next.is_same(stopped)))
     }
 
     /// Treats all new connections as if there were no server, because the process will stop.

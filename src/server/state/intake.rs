@@ -109,12 +109,36 @@ impl Intake {
         session: &Arc<Session>,
         request: impl Into<Box<Request>>,
     ) -> bool {
-        let mut request = request.into();
+        let request = request.into();
         let arrival = arrival_of(&request, session);
         let still_here = || {
             session.touch(time::elapsed_ms());
         };
-        match self.admission.admit(cnxn.gate(), &arrival, &still_here) {
+        let decision = self.admission.admit(cnxn.gate(), &arrival, &still_here);
+        self.carry_out(decision, cnxn, session, request)
+    }
+
+    /// As [`admit`](Self::admit), but drops the request and returns `None` instead of waiting.
+    pub fn try_admit(
+        &self,
+        cnxn: &Arc<ServerCnxn>,
+        session: &Arc<Session>,
+        request: Box<Request>,
+        waited_ms: i64,
+    ) -> Option<bool> {
+        let arrival = arrival_of(&request, session);
+        let decision = self.admission.try_admit(cnxn.gate(), &arrival, waited_ms)?;
+        Some(self.carry_out(decision, cnxn, session, request))
+    }
+
+    fn carry_out(
+        &self,
+        decision: Decision,
+        cnxn: &Arc<ServerCnxn>,
+        session: &Arc<Session>,
+        mut request: Box<Request>,
+    ) -> bool {
+        match decision {
             Decision::Proceed => {}
             Decision::Throttle => request.outcome.is_throttled = true,
             Decision::Drop | Decision::Stop => return false,

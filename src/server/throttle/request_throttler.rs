@@ -2,8 +2,8 @@
 //! large requests in `ZooKeeperServer` and `ServerCnxn`).
 //!
 //! Java keeps reading and queues the requests for a separate thread that waits, or it stops reading
-//! from a connection. Here a request waits before it is submitted, on the connection's thread or, if
-//! that is parked, without one. The unread socket is the back pressure. A request that does not wait
+//! from a connection. Here a request waits before it is submitted, on the connection's thread or
+//! without one. The unread socket is the back pressure. A request that does not wait
 //! costs a few atomic additions.
 //!
 //! Deliberate differences: every request counts, whatever its xid, and so do its bytes. In Java a
@@ -285,7 +285,27 @@ impl Admission {
     pub fn free_capacity(&self) -> usize {
         let (requests, limit) = (self.in_process(), self.global_outstanding_limit);
         let capacity = if requests <= low_water(limit) { limit - requests } else { 0 };
-        usize::try_from(capacity).unwrap_or(0)
+        usize::try_from(capacity.min(self.free_places())).unwrap_or(0)
+    }
+
+    fn free_places(&self) -> i64 {
+        let places = self.live.max_requests.get();
+        if places > 0 { places - self.in_process() } else { i64::MAX }
+    }
+
+    /// Whether [`try_admit`](Self::try_admit) would decide about a request of `bytes` now.
+    #[must_use]
+    pub fn can_decide(&self, gate: &CnxnGate, bytes: i64) -> bool {
+        let has_capacity = self.must_wait(gate, bytes).is_none() && self.free_places() > 0;
+        has_capacity || gate.is_closed() || self.is_stopped()
+    }
+
+    /// Whether the request meets a limit that even connections with nothing in the chain wait for. All
+    /// must then wait in one queue, or threads in [`admit`](Self::admit) would always be quicker than
+    /// the connections without a thread.
+    #[must_use]
+    pub fn needs_queue(&self, gate: &CnxnGate, bytes: i64) -> bool {
+        self.live.max_requests.get() > 0 || self.lacks_bytes(gate, bytes)
     }
 
     /// Whether a connection with requests in the chain may not add another one, however short.
@@ -320,6 +340,29 @@ impl Admission {
             waited_ms = time::elapsed_ms() - start_ms;
         }
         self.enter(gate, arrival, waited_ms)
+    }
+
+    /// As [`admit`](Self::admit), but returns `None` instead of waiting. The request has been waiting
+    /// for `waited_ms`.
+    pub fn try_admit(
+        &self,
+        gate: &CnxnGate,
+        arrival: &Arrival,
+        waited_ms: i64,
+    ) -> Option<Decision> {
+        if self.is_stopped() {
+            return Some(Decision::Stop);
+        }
+        if self.must_wait(gate, arrival.bytes).is_none() {
+            if self.drops_as_stale(gate, arrival) {
+                return Some(Decision::Drop);
+            }
+            if self.take_place() {
+                return Some(self.enter(gate, arrival, waited_ms));
+            }
+            self.metrics.request_throttle_wait_count.increment();
+        }
+        gate.is_closed().then_some(Decision::Drop)
     }
 
     /// Lets the request enter the chain if it need not wait, and counts it then. Only the thread that
@@ -477,21 +520,36 @@ impl Admission {
     /// `shouldThrottle`: whether the chain is full. A connection without a request in the chain may
     /// always enter, unless the request is long. An empty chain accepts a request of any length.
     fn must_wait(&self, gate: &CnxnGate, bytes: i64) -> Option<WaitFor> {
-        let own_bytes = gate.bytes.load(Ordering::SeqCst) + bytes;
-        if own_bytes > SHARE_BYTES {
-            let bytes_before = self.in_process.bytes.load(Ordering::SeqCst);
-            if bytes_before > 0 && bytes_before + bytes > self.chain_bytes.all_max {
-                return Some(WaitFor::Any);
-            }
+        if self.lacks_bytes(gate, bytes) {
+            return Some(WaitFor::Any);
         }
         if !gate.is_in_chain() {
             return None;
         }
+        let own_bytes = gate.bytes.load(Ordering::SeqCst) + bytes;
         if own_bytes > self.chain_bytes.cnxn_max && !self.has_one_writer.load(Ordering::Relaxed) {
             return Some(WaitFor::Own);
         }
         let requests = self.in_process.requests.load(Ordering::SeqCst);
         (requests > self.global_outstanding_limit).then_some(WaitFor::Any)
+    }
+
+    fn lacks_bytes(&self, gate: &CnxnGate, bytes: i64) -> bool {
+        if gate.bytes.load(Ordering::SeqCst) + bytes <= SHARE_BYTES {
+            return false;
+        }
+        let bytes_before = self.in_process.bytes.load(Ordering::SeqCst);
+        bytes_before > 0 && bytes_before + bytes > self.chain_bytes.all_max
+    }
+
+    /// Only `max_requests` drops stale requests, as in Java.
+    fn drops_as_stale(&self, gate: &CnxnGate, arrival: &Arrival) -> bool {
+        let may_drop = self.live.drop_stale.is_on() && self.live.max_requests.get() > 0;
+        let drops = may_drop && self.is_stale(gate, arrival);
+        if drops {
+            self.metrics.stale_requests_dropped.increment();
+        }
+        drops
     }
 
     /// Takes a place in the chain. Returns false if all are taken.
@@ -518,10 +576,7 @@ impl Admission {
     ) -> Result<(), Decision> {
         self.wait_for_capacity(gate, arrival, still_here)?;
         loop {
-            // Only this limit drops stale requests, as in Java.
-            let may_drop = self.live.drop_stale.is_on() && self.live.max_requests.get() > 0;
-            if may_drop && self.is_stale(gate, arrival) {
-                self.metrics.stale_requests_dropped.increment();
+            if self.drops_as_stale(gate, arrival) {
                 return Err(Decision::Drop);
             }
             if self.is_stopping.load(Ordering::SeqCst) {

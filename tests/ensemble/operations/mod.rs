@@ -27,6 +27,7 @@ mod prometheus;
 pub mod removed_files;
 pub mod shell;
 mod sick_members;
+mod slow_clients;
 pub mod status;
 mod task_limit;
 pub mod words;

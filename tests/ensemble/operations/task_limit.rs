@@ -1,12 +1,9 @@
 //! A member that may have far fewer threads than it has busy clients.
 
-use std::io::Write;
-use std::net::TcpStream;
 use std::process::Command;
-use std::time::Duration;
 
 use rustix::process::geteuid;
-use zabkeeper::client::{RawConnection, ZooKeeper, new_session_request};
+use zabkeeper::client::ZooKeeper;
 use zabkeeper::common::net::reserved_port::Port;
 use zabkeeper::common::os::file_limit;
 use zabkeeper::proto::messages::{GetDataRequest, SetDataRequest, SyncRequest};
@@ -23,12 +20,12 @@ use crate::support::server::Target::Zabkeeper as Z;
 use crate::support::skip::skip_unless_required;
 
 const CLIENTS: i32 = 1000;
-const SESSION_MS: i32 = 600_000;
+pub(super) const SESSION_MS: i32 = 600_000;
 
 /// The kernel counts the tasks of a user, and exempts root. So the member runs as a user that has no
 /// other process, and may still use root's files.
-fn as_own_user(test_number: u32) -> Vec<&'static str> {
-    let user = format!("--reuid={}", 40_000 + 5 * (std::process::id() % 5_000) + test_number);
+pub(super) fn as_own_user(test_number: u32) -> Vec<&'static str> {
+    let user = format!("--reuid={}", 40_000 + 8 * (std::process::id() % 3_000) + test_number);
     vec![
         "setpriv",
         user.leak(),
@@ -44,7 +41,7 @@ fn limit_tasks(as_user: &[&str], pid: u32, tasks: usize) {
     assert!(lower.arg(pid.to_string()).status().unwrap().success());
 }
 
-fn can_change_user() -> bool {
+pub(super) fn can_change_user() -> bool {
     let is_root = geteuid().is_root();
     if !is_root {
         skip_unless_required("ROOT", "a limit on threads would count those of other tests");
@@ -52,7 +49,7 @@ fn can_change_user() -> bool {
     is_root
 }
 
-/// All clients have requests in flight at once. Each `sync` needs a thread.
+/// All clients have requests in flight at once. The selector cannot handle a `sync` itself.
 fn write_and_read(clients: &mut [ZooKeeper]) {
     let set = SetDataRequest { path: "/".into(), data: None, version: -1 };
     let sync = SyncRequest { path: Some("/".into()) };
@@ -82,7 +79,7 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
     let mut cluster = Cluster::prepare(&setup);
     cluster.node_mut(2).wrapper = [as_own_user(0), vec!["prlimit", "--nproc=128"]].concat();
     start_with_leader_3(&mut cluster);
-    cluster.node(2).await_log("Only 16 of 256 dedicatedConnectionThreads are used");
+    cluster.node(2).await_log("Only 0 of 256 dedicatedConnectionThreads are used");
     let connect =
         |_| cluster.await_that("a session", || cluster.node(2).try_client(SESSION_MS).ok());
     let mut clients: Vec<ZooKeeper> = (0..CLIENTS).map(connect).collect();
@@ -91,7 +88,7 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
 
     cluster.await_same_zxid(&[1, 2, 3]);
     cluster.node_mut(3).kill();
-    // These requests wait for threads during the election.
+    // These requests wait during the election.
     for client in &mut clients {
         let _ = client.send(OpCode::Sync, &SyncRequest { path: Some("/".into()) });
     }
@@ -118,7 +115,6 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     }
     let setup = ClusterSetup::new(&[Z])
         .conf("maxClientCnxns=0\nidleConnectionParkMs=10m")
-        .conf("nio.sessionlessCnxnTimeout=600000")
         .conf(&format!("maxSessionTimeout={SESSION_MS}"));
     let (certificates, secure_port) = (Certificates::new("both"), Port::claim().unwrap());
     let setup = certificates.conf("ssl.").iter().fold(setup, |setup, line| setup.conf(line));
@@ -133,62 +129,15 @@ fn silent_clients_give_their_threads_back_when_the_system_refuses_one() {
     limit_tasks(&as_user, node.pid().unwrap(), 1);
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
     write_and_read(&mut clients);
-    // No thread of the pool can start again.
-    cluster.await_that("the end of the pool's threads", || {
+    // None of these threads can start again.
+    cluster.await_that("the end of the connections' threads", || {
         (!node.thread_names().iter().any(|name| name.starts_with("Cnxn-"))).then_some(())
     });
-    // Nobody else waits for the only thread, so this client may take its time, as with Java.
-    let mut late = RawConnection::connect(node.addr(), TIMEOUT).unwrap();
-    std::thread::sleep(Duration::from_secs(1));
-    late.handshake(&new_session_request(SESSION_MS)).expect("an answer to a late first packet");
-    // None of these may keep the only thread.
-    let _silent = TcpStream::connect(node.addr()).unwrap();
-    let _stalled_in_first_packet = [(); 100].map(|()| {
-        let mut socket = TcpStream::connect(node.addr()).unwrap();
-        socket.write_all(&[0, 0, 0, 44, 0]).unwrap();
-        socket
-    });
-    let mut stalled = clients.pop().unwrap();
-    stalled.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap();
     clients.extend((0..3).map(|_| node.client(SESSION_MS)));
     write_and_read(&mut clients);
     cluster.await_that("a TLS handshake", || {
         greet(secure_port.addr(), &certificates.key_store(), &certificates.trust_store()).ok()
     });
-}
-
-/// Connections that took their threads before the shortage, and send no more.
-#[test]
-fn stalled_clients_on_the_last_threads_keep_nobody_waiting() {
-    if !can_change_user() {
-        return;
-    }
-    let setup = ClusterSetup::new(&[Z])
-        .conf("nio.sessionlessCnxnTimeout=600000")
-        .conf(&format!("maxSessionTimeout={SESSION_MS}"));
-    let as_user = as_own_user(4);
-    for (in_request, silent) in [(1, 0), (0, 1), (1, 5)] {
-        let mut cluster = Cluster::prepare(&setup);
-        cluster.node_mut(1).wrapper = as_user.clone();
-        cluster.start_all();
-        let node = cluster.node(1);
-        let await_threads = |count: usize| {
-            cluster.await_that("only the stalled clients have threads", || {
-                let names = node.thread_names().into_iter();
-                (names.filter(|name| name.starts_with("Cnxn-")).count() == count).then_some(())
-            })
-        };
-        let mut clients = vec![node.client(SESSION_MS)];
-        let mut stalled = Vec::from_iter((0..in_request).map(|_| node.client(SESSION_MS)));
-        await_threads(0);
-        stalled.iter_mut().for_each(|it| it.raw().send_bytes(&[0, 0, 0, 8, 255]).unwrap());
-        let _silent = Vec::from_iter((0..silent).map(|_| TcpStream::connect(node.addr()).unwrap()));
-        await_threads(in_request + silent);
-        limit_tasks(&as_user, node.pid().unwrap(), 1);
-        write_and_read(&mut clients);
-        clients.push(node.client(SESSION_MS));
-        write_and_read(&mut clients);
-    }
 }
 
 /// The leader's 100 clients have their threads. Then other processes leave only `free` more.
@@ -220,16 +169,34 @@ fn check_shortage(test_number: u32, free: usize) {
     cluster.spawn(1);
     // No probe goes to the leader's client port, because its refusal would free threads too.
     cluster.await_that("the follower joins", || cluster.node(1).mode());
-    cluster.await_that("few threads", || {
+    cluster.await_that("100 free threads", || {
         for client in &mut pipelining {
-            // The server may close one that keeps a thread from others.
-            let _ = client.raw().send_bytes(&[&ping[1..], &ping[..1]].concat());
+            client.raw().send_bytes(&[&ping[1..], &ping[..1]].concat()).unwrap();
+            assert_eq!(client.raw().read_reply().unwrap().header.err, 0);
         }
-        let names = cluster.node(3).thread_names();
-        (names.iter().filter(|name| name.starts_with("Cnxn-")).count() <= 32).then_some(())
+        (cluster.node(3).thread_names().len() + 100 <= used + free).then_some(())
     });
-    drop(pipelining);
     write_and_read(&mut clients);
+}
+
+/// A share of the limit would be less.
+#[test]
+fn busy_clients_get_the_threads_that_are_to_spare() {
+    if !can_change_user() {
+        return;
+    }
+    let setup = ClusterSetup::new(&[Z])
+        .conf("maxClientCnxns=0\nidleConnectionParkMs=0")
+        .conf(&format!("maxSessionTimeout={SESSION_MS}"));
+    let mut cluster = Cluster::prepare(&setup);
+    cluster.node_mut(1).wrapper = [as_own_user(4), vec!["prlimit", "--nproc=300"]].concat();
+    cluster.start_all();
+    let node = cluster.node(1);
+    let mut clients = Vec::from_iter((0..300).map(|_| node.client(SESSION_MS)));
+    cluster.await_that("128 free threads, and no more", || {
+        write_and_read(&mut clients);
+        (node.thread_names().len() == 300 - 128).then_some(())
+    });
 }
 
 #[test]

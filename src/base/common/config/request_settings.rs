@@ -26,7 +26,7 @@ options! {
         throttled_op_wait_time_ms: i32 = 0 => "throttled_op_wait_time", note "(off)";
         /// max requests in the pipeline
         max_requests: i32 = 0 => "request_throttle_max_requests", note "(off)";
-        /// wait between checks when at the limit
+        /// longest wait between checks when at the limit
         stall_time_ms: i32 = 100 => "request_throttle_stall_time", note "ms";
         /// drop requests of dead connections while stalled
         drop_stale: bool = true => "request_throttle_drop_stale";

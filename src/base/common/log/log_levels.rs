@@ -233,7 +233,7 @@ mod tests {
         for name in ["Election", "org.apache.zookeeper.server.quo", "zabkeeper::quo", "quorum"] {
             check(&format!("info,{name}=debug"), election, LevelFilter::Info);
         }
-        let cnxn = "zabkeeper_server::cnxn::cnxn_thread";
+        let cnxn = "zabkeeper_server::cnxn::reader::cnxn_end";
         check("org.apache.zookeeper.server.NIOServerCnxn=warn", cnxn, LevelFilter::Warn);
     }
 

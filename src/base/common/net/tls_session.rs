@@ -11,7 +11,6 @@ use std::num::NonZero;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::available_parallelism;
-use std::time::{Duration, Instant};
 
 use rustls::pki_types::CertificateDer;
 use rustls::server::{Acceptor, ClientHello};
@@ -53,68 +52,68 @@ fn with_handshake_permit<T>(compute: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Reads a client's hello, and begins a session with the configuration for it. Reads of the socket
-/// must end at a deadline.
-pub(super) fn accept(
-    socket: &mut (impl Read + Write),
-    config: impl FnOnce(ClientHello<'_>) -> ServerConfig,
-) -> io::Result<Connection> {
-    let mut acceptor = Acceptor::default();
-    let accepted = loop {
-        match acceptor.read_tls(socket) {
-            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-            Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
-            _ => {}
-        }
-        if let Some(accepted) = acceptor.accept().transpose() {
-            break accepted;
-        }
-    };
-    let session = accepted.and_then(|accepted| {
-        let config = config(accepted.client_hello());
-        with_handshake_permit(|| accepted.into_connection(config.into()))
-    });
-    session.map(Connection::from).map_err(|(error, mut alert)| {
-        let _ = alert.write_all(socket); // The handshake has failed in any case.
-        io::Error::new(ErrorKind::InvalidData, error)
-    })
+/// The configuration of a server's session, which depends on the client's hello.
+type ConfigOfHello = Box<dyn FnOnce(ClientHello<'_>) -> ServerConfig + Send>;
+
+/// A handshake in progress. It does no I/O, so it needs no thread while the other side is silent.
+pub struct TlsHandshake {
+    /// A server's state until the client's hello is complete.
+    hello: Option<(Acceptor, ConfigOfHello)>,
+    /// The state from then on.
+    records: Option<Records>,
+    /// The bytes for the other side. After an error they are the alert that explains it.
+    pub(super) unsent: Vec<u8>,
 }
 
-/// Does the handshake over a socket whose reads and writes wait as long as `set_timeout` says. The
-/// other side gets the alert that explains a failure.
-pub(super) fn handshake(
-    connection: Connection,
-    socket: &mut (impl Read + Write),
-    set_timeout: impl Fn(Duration) -> io::Result<()>,
-    deadline: Instant,
-) -> io::Result<TlsSession> {
-    let mut records = Records::new(connection);
-    let mut bytes = [0; READ_BYTES];
-    loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
-            return Err(ErrorKind::TimedOut.into());
+impl TlsHandshake {
+    /// The server's side.
+    pub fn accepting(
+        config: impl FnOnce(ClientHello<'_>) -> ServerConfig + Send + 'static,
+    ) -> TlsHandshake {
+        let hello = (Acceptor::default(), Box::new(config) as ConfigOfHello);
+        TlsHandshake { hello: Some(hello), records: None, unsent: Vec::new() }
+    }
+
+    /// The side of a session that has not begun.
+    pub fn of(session: Connection) -> TlsHandshake {
+        TlsHandshake { hello: None, records: Some(Records::new(session)), unsent: Vec::new() }
+    }
+
+    /// Takes in bytes of the other side, if there are any, and computes the answer.
+    pub(super) fn receive(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() && self.hello.is_some() {
+            self.receive_hello(&mut bytes)?;
         }
-        set_timeout(left)?;
-        let mut answer = Vec::new();
-        records.take_records(&mut answer)?;
-        socket.write_all(&answer)?;
-        if !records.connection.is_handshaking() {
-            return Ok(TlsSession::new(records));
-        }
-        let received = match socket.read(&mut bytes) {
-            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-            Ok(count) => count,
-            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => return Err(error),
+        let Some(records) = &mut self.records else { return Ok(()) };
+        let received = match bytes {
+            [] => Ok(()),
+            _ => with_handshake_permit(|| records.receive(bytes)),
         };
-        if let Err(error) = with_handshake_permit(|| records.receive(bytes.split_at(received).0)) {
-            let mut alert = Vec::new();
-            if records.take_records(&mut alert).is_ok() {
-                let _ = socket.write_all(&alert); // The handshake has failed in any case.
-            }
-            return Err(error);
-        }
+        received.and(records.take_records(&mut self.unsent))
+    }
+
+    fn receive_hello(&mut self, bytes: &mut &[u8]) -> io::Result<()> {
+        let Some((mut acceptor, config)) = self.hello.take() else { return Ok(()) };
+        acceptor.read_tls(bytes)?;
+        let Some(accepted) = acceptor.accept().transpose() else {
+            self.hello = Some((acceptor, config));
+            return Ok(());
+        };
+        let session = accepted.and_then(|accepted| {
+            let config = config(accepted.client_hello());
+            with_handshake_permit(|| accepted.into_connection(config.into()))
+        });
+        let session = session.map_err(|(error, mut alert)| {
+            let _ = alert.write_all(&mut self.unsent); // Memory takes it.
+            io::Error::new(ErrorKind::InvalidData, error)
+        })?;
+        self.records = Some(Records::new(session.into()));
+        Ok(())
+    }
+
+    /// The session, once the handshake is complete.
+    pub(super) fn take_session(&mut self) -> Option<TlsSession> {
+        self.records.take_if(|records| !records.connection.is_handshaking()).map(TlsSession::new)
     }
 }
 

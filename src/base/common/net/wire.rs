@@ -16,12 +16,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendAncillaryBuffer, SendFlags, send, sendmsg};
 use rustls::pki_types::CertificateDer;
-use rustls::server::ClientHello;
-use rustls::{Connection, ServerConfig};
 use socket2::{SockRef, Socket};
 
-pub use super::tls_session::release_handshake_permit;
-use super::tls_session::{Framing, TlsSession, accept, handshake};
+use super::tls_session::{Framing, TlsSession};
+pub use super::tls_session::{TlsHandshake, release_handshake_permit};
 use crate::common::os::network;
 use crate::common::sync::stop_signal::StopSignal;
 
@@ -37,6 +35,17 @@ struct Inner {
     /// Set once, at the end of the handshake.
     tls: OnceLock<TlsSession>,
     end: StopSignal,
+}
+
+/// How far a TLS handshake has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TlsProgress {
+    /// It goes on when the other side has sent more.
+    NeedsBytes,
+    /// It goes on when the socket takes more.
+    NeedsRoom,
+    /// From now on the connection is encrypted.
+    Complete,
 }
 
 impl Wire {
@@ -101,30 +110,62 @@ impl Wire {
     }
 
     /// Does the handshake of a new TLS session, as its client or its server. Call it before any
-    /// other thread uses the connection, and before the first read. Sets the timeouts.
+    /// other thread uses the connection, and before the first read. Removes the timeouts.
     ///
-    /// Errors: `TimedOut` or `WouldBlock` at the deadline; `InvalidData` with a [`rustls::Error`]
+    /// Errors: `TimedOut` at the deadline; `InvalidData` with a [`rustls::Error`]
     /// if one side refuses the other.
-    pub fn start_tls(&self, session: Connection, deadline: Instant) -> io::Result<()> {
-        let set_timeout = |timeout| {
-            self.set_read_timeout(Some(timeout))?;
-            self.set_write_timeout(Some(timeout))
-        };
-        let session =
-            handshake(session, &mut DeadlineStream(self, deadline), set_timeout, deadline)?;
-        self.set_read_timeout(None)?;
-        self.set_write_timeout(None)?;
-        self.inner.tls.set(session).map_err(|_| io::Error::other("a second TLS session"))
+    pub fn start_tls(&self, mut handshake: TlsHandshake, deadline: Instant) -> io::Result<()> {
+        let mut bytes = [0; 4096];
+        let mut count = 0;
+        while Instant::now() < deadline {
+            let received = bytes.split_at(std::mem::take(&mut count)).0;
+            match self.continue_tls(&mut handshake, received)? {
+                TlsProgress::NeedsRoom => self.wait_until(PollFlags::OUT, deadline)?,
+                TlsProgress::NeedsBytes => {
+                    self.wait_until(PollFlags::IN, deadline)?;
+                    count = match self.socket().read(&mut bytes) {
+                        Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                        Err(error) if error.kind() == ErrorKind::Interrupted => 0,
+                        result => result?,
+                    };
+                }
+                TlsProgress::Complete => {
+                    return self.set_read_timeout(None).and(self.set_write_timeout(None));
+                }
+            }
+        }
+        Err(ErrorKind::TimedOut.into())
     }
 
-    /// As [`Wire::start_tls`], for a server whose configuration depends on the client's hello.
-    pub fn accept_tls(
+    /// One step of [`Wire::start_tls`], which does not wait for the other side. The caller reads from
+    /// the connection, and passes on what it has `received` since the last step.
+    pub fn continue_tls(
         &self,
-        config: impl FnOnce(ClientHello<'_>) -> ServerConfig,
-        deadline: Instant,
-    ) -> io::Result<()> {
-        // At most an alert is written before `start_tls` sets the timeouts, which never waits.
-        self.start_tls(accept(&mut DeadlineStream(self, deadline), config)?, deadline)
+        handshake: &mut TlsHandshake,
+        received: &[u8],
+    ) -> io::Result<TlsProgress> {
+        let computed = handshake.receive(received);
+        let sent = self.send_some(&handshake.unsent);
+        handshake.unsent = handshake.unsent.split_off(computed.and(sent)?);
+        if !handshake.unsent.is_empty() {
+            return Ok(TlsProgress::NeedsRoom);
+        }
+        let Some(session) = handshake.take_session() else { return Ok(TlsProgress::NeedsBytes) };
+        self.inner.tls.set(session).map_err(|_| io::Error::other("a second TLS session"))?;
+        Ok(TlsProgress::Complete)
+    }
+
+    /// Sends as many of the bytes as leave without waiting, and returns how many. The next call must
+    /// begin with the rest.
+    pub fn send_some(&self, bytes: &[u8]) -> io::Result<usize> {
+        let mut sent = 0;
+        while let Some(rest) = bytes.get(sent..).filter(|rest| !rest.is_empty()) {
+            match self.send_now(&[IoSlice::new(rest)]) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                result => sent += result?,
+            }
+        }
+        Ok(sent)
     }
 
     /// Stopped when [`Wire::shutdown`] ends reading, for threads that wait or work on behalf of the
@@ -220,10 +261,14 @@ impl Wire {
         if self.may_have_more() {
             return Ok(());
         }
+        self.wait_until(PollFlags::IN, deadline)
+    }
+
+    fn wait_until(&self, ready: PollFlags, deadline: Instant) -> io::Result<()> {
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             let timeout = Timespec::try_from(left).map_err(io::Error::other)?;
-            let mut fds = [PollFd::new(self, PollFlags::IN)];
+            let mut fds = [PollFd::new(self, ready)];
             match poll(&mut fds, Some(&timeout)) {
                 Ok(0) => return Err(ErrorKind::TimedOut.into()),
                 Err(Errno::INTR) => {}
@@ -291,26 +336,6 @@ impl Read for ReadUntil<'_> {
                 result => return result,
             }
         }
-    }
-}
-
-/// The socket below a new TLS session. Reads wait until the deadline.
-struct DeadlineStream<'a>(&'a Wire, Instant);
-
-impl Read for DeadlineStream<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        self.0.wait_until_readable(self.1)?;
-        self.0.socket().read(out)
-    }
-}
-
-impl Write for DeadlineStream<'_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.socket().write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 

@@ -1,23 +1,19 @@
 //! The priority of threads and processes.
 
-/// The lowest priority that still gets a share of a busy core. With the policy `SCHED_IDLE`, busy clients
-/// can starve a TLS handshake until it times out.
-const NICENESS: i32 = 19;
 /// The shortest time slice that Linux gives (since 6.12; earlier versions ignore it).
 const SLICE_NS: u64 = 100_000;
 
-/// Lowers the priority of the calling thread, to its end. Call it on threads that compute for clients
-/// nobody knows yet.
-///
-/// Such a thread also gets short time slices. Otherwise it would keep its core for a while after a more
-/// important one has woken up, and a handshake takes a millisecond.
+/// Gives the calling thread short time slices, to its end. Its priority, and so its share of a busy
+/// core, stay as they are. Otherwise a thread that computes for a millisecond, as in a TLS handshake,
+/// would keep its core for that long after another one has woken up.
 #[expect(unsafe_code, reason = "no crate of ours has this call")]
-pub fn yield_to_others() {
+pub fn take_short_slices() {
+    let Ok(niceness) = rustix::process::getpriority_process(None) else { return };
     let wanted = libc::sched_attr {
         size: size_of::<libc::sched_attr>() as u32,
         sched_policy: libc::SCHED_OTHER as u32,
-        sched_flags: 0,
-        sched_nice: NICENESS,
+        sched_flags: libc::SCHED_FLAG_KEEP_POLICY as u64,
+        sched_nice: niceness,
         sched_priority: 0,
         sched_runtime: SLICE_NS,
         sched_deadline: 0,
@@ -27,7 +23,7 @@ pub fn yield_to_others() {
     // the calling thread, the last one means no flags.
     let result = unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const wanted, 0) };
     if result != 0 {
-        log::debug!("a thread keeps its priority: {}", std::io::Error::last_os_error());
+        log::debug!("a thread keeps its time slices: {}", std::io::Error::last_os_error());
     }
 }
 
@@ -45,12 +41,11 @@ pub fn wake_on_time() {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_system_takes_the_priority() {
+    fn short_slices_leave_the_priority_as_it_is() {
         std::thread::spawn(|| {
-            super::yield_to_others();
-            let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
-            let fields: Vec<&str> = stat.rsplit(") ").next().unwrap().split(' ').collect();
-            assert_eq!(fields[16], super::NICENESS.to_string(), "field 19 is the nice value");
+            let niceness = rustix::process::nice(1).unwrap();
+            super::take_short_slices();
+            assert_eq!(rustix::process::getpriority_process(None), Ok(niceness));
         })
         .join()
         .unwrap();

@@ -1,6 +1,6 @@
 //! The system's limits on threads, for the server and for `check-config`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::process::{Resource, getrlimit, getuid};
 
@@ -9,6 +9,10 @@ use super::{cgroup, procfs};
 
 /// A thread with its stack takes so many memory mappings.
 const MAPPINGS_PER_THREAD: u64 = 4;
+/// The mappings that are left for the heap and for files.
+const OTHER_MAPPINGS: u64 = 4096;
+/// With so many free threads, a lower bound is as good as their number.
+const PLENTY: i64 = 1024;
 
 /// One limit. Other processes may count against it too.
 #[derive(Debug, Clone)]
@@ -21,7 +25,6 @@ pub struct ThreadLimit {
 /// The lowest limit; `None` without any. `ulimit -u` counts for root too, because the kernel does
 /// not exempt the root of a user namespace.
 pub fn thread_limit() -> Option<ThreadLimit> {
-    let setting = |name: &str| procfs::number(Path::new("/proc/sys").join(name)).ok();
     let found = [
         ("the limit of processes (ulimit -u)", of_user(), 1),
         ("pids.max of the control group", of_groups(Path::new("/")), 1),
@@ -36,19 +39,48 @@ pub fn thread_limit() -> Option<ThreadLimit> {
     found.into_iter().filter_map(limit).min_by_key(|limit| limit.threads)
 }
 
-/// Whether this user, or a control group, has used over three quarters of its limit.
-pub fn is_nearly_reached() -> bool {
-    let is_near = |used: u64, limit: u64| used > limit - limit / 4;
-    let is_group_near = cgroup::folders(Path::new("/"), "pids").iter().any(|group| {
+/// How many more threads this process could start now; `None` without any limit.
+pub fn free_threads() -> Option<i64> {
+    let of_machine = threads_of_machine();
+    let mappings = setting("vm/max_map_count").map(|max| max.saturating_sub(OTHER_MAPPINGS));
+    let own = Process::own().status().thread_count().ok();
+    let found = [
+        free_of_user(of_machine),
+        free_of_groups(Path::new("/")),
+        left(setting("kernel/threads-max"), of_machine),
+        left(setting("kernel/pid_max"), of_machine),
+        left(mappings.map(|mappings| mappings / MAPPINGS_PER_THREAD), own),
+    ];
+    found.into_iter().flatten().min()
+}
+
+fn left(limit: Option<u64>, used: Option<u64>) -> Option<i64> {
+    Some(i64::try_from(limit?.saturating_sub(used?)).unwrap_or(i64::MAX))
+}
+
+fn free_of_user(of_machine: Option<u64>) -> Option<i64> {
+    let limit = of_user().filter(|_| !is_root_of_machine())?;
+    // The machine's count is far cheaper.
+    let at_least = left(Some(limit), of_machine).filter(|free| *free >= PLENTY);
+    at_least.or_else(|| left(Some(limit), Some(threads_of_user())))
+}
+
+/// The kernel does not hold this user to `ulimit -u`.
+fn is_root_of_machine() -> bool {
+    let is_identity = |map: String| map.split_whitespace().take(2).eq(["0", "0"]);
+    getuid().is_root() && procfs::text("/proc/self/uid_map").is_ok_and(is_identity)
+}
+
+fn free_of_groups(root: &Path) -> Option<i64> {
+    let free = |group: PathBuf| {
         let number = |name| procfs::number(group.join(name)).ok();
-        number("pids.current").zip(number("pids.max")).is_some_and(|(used, max)| is_near(used, max))
-    });
-    // The first count is far cheaper.
-    let is_user_near = |limit| {
-        threads_of_machine().is_some_and(|all| is_near(all, limit))
-            && is_near(threads_of_user(), limit)
+        left(Some(number("pids.max")?), number("pids.current"))
     };
-    is_group_near || of_user().is_some_and(is_user_near)
+    cgroup::folders(root, "pids").into_iter().filter_map(free).min()
+}
+
+fn setting(name: &str) -> Option<u64> {
+    procfs::number(Path::new("/proc/sys").join(name)).ok()
 }
 
 fn threads_of_machine() -> Option<u64> {
@@ -88,6 +120,8 @@ mod tests {
             assert_eq!(of_groups(root.path()), None);
             fs::write(pod.join("pids.max"), "1024\n").unwrap();
             assert_eq!(of_groups(root.path()), Some(1024));
+            fs::write(pod.join("pids.current"), "800\n").unwrap();
+            assert_eq!(free_of_groups(root.path()), Some(224));
         }
     }
 }

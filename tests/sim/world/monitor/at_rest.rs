@@ -177,6 +177,7 @@ fn check_leaks(ensemble: &Ensemble, sid: Sid) -> Verdict {
                 "QuorumConnectionThread" => (peers * host.addresses.len(), 1),
                 "ListenerHandler" | "LearnerCnxAcceptor" => (host.addresses.len(), 1),
                 "ParkedCnxns" => (host.cores, 2),
+                "NIOWorkerThread" => (2 * host.cores, 0),
                 "AdminServer" => (1, 2),
                 // Only this check connects. Sessions are global or local.
                 "Cnxn" | "SessionTracker" => (2, 0),

@@ -4,11 +4,11 @@
 //! | request | nothing of the client in flight | something in flight |
 //! |---|---|---|
 //! | ping, getData, exists | answered | into the chain |
-//! | getChildren, getChildren2 | answered | needs a thread |
+//! | getChildren, getChildren2 | answered | needs a worker |
 //! | a write other than reconfig and deleteContainer | into the chain | into the chain |
-//! | any other | needs a thread | needs a thread |
+//! | any other | needs a worker | needs a worker |
 
-use super::frame::split_frame;
+use crate::cnxn::reader::frame::split_frame;
 use crate::proto::OpCode;
 
 /// What the listening thread does with a quick request.
@@ -20,7 +20,7 @@ pub enum Route {
     Chain,
 }
 
-/// A request that needs no thread of its own.
+/// A request that needs no worker.
 #[derive(Debug, Clone, Copy)]
 pub struct QuickRequest<'a> {
     /// Where it goes.

@@ -29,7 +29,7 @@ thread_local! {
 }
 
 /// The turns of a server.
-pub(super) struct ReadTurns(Mutex<TurnQueue<Arc<Waiter>>>);
+pub(crate) struct ReadTurns(Mutex<TurnQueue<Arc<Waiter>>>);
 
 struct TurnQueue<W> {
     free: usize,
@@ -60,7 +60,7 @@ impl ReadTurns {
     }
 
     /// Call it before each packet, without a lock. Waits if this thread needs a turn.
-    pub(super) fn before_packet(self: &Arc<Self>, before_wait: impl FnOnce()) {
+    pub(crate) fn before_packet(self: &Arc<Self>, before_wait: impl FnOnce()) {
         READER.with_borrow_mut(|reader| {
             reader.reads = reader.reads.saturating_add(1);
             if reader.reads.is_multiple_of(FREE_READS) {

@@ -5,18 +5,17 @@
 //! wakeup that announces new connections. New ones come first, and their cost does not grow with the
 //! number of slow clients.
 
-use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, unbounded};
 
-use super::outbox::Flush;
-use super::server_cnxn::ServerCnxn;
+use super::waker::{WAKER_TOKEN, Waker};
+use crate::cnxn::outbox::Flush;
+use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::common::hashing::FastMap;
 use crate::common::os::poller::{EventBuffer, Interest, Poller};
-use crate::common::os::wakeup;
 use crate::common::thread::{self, OwnedThread};
 
 /// The interval of trying every socket. The poller reports a socket only when a third of its buffer is
@@ -25,8 +24,6 @@ use crate::common::thread::{self, OwnedThread};
 const TRY_ALL: Duration = Duration::from_secs(1);
 /// The number of sockets that one wait reports.
 const READY_MAX: usize = 64;
-/// Stands for the [`Waker`] among the descriptors of connections.
-const WAKER_TOKEN: u64 = u64::MAX;
 
 enum Message {
     /// A connection whose socket took no more.
@@ -41,31 +38,6 @@ enum Message {
 pub struct SelectorHandle {
     inbox: Sender<Message>,
     waker: Arc<Waker>,
-}
-
-/// Wakes the thread.
-struct Waker {
-    wake: OwnedFd,
-    /// Whether it was signalled since the thread last began to read its messages. An event for
-    /// hundreds of watchers is as many messages, and the first one wakes the thread for all.
-    is_signalled: AtomicBool,
-}
-
-impl Waker {
-    /// Call it after the message.
-    fn signal(&self) {
-        if !self.is_signalled.swap(true, Ordering::AcqRel) {
-            wakeup::signal(&self.wake);
-        }
-    }
-
-    /// Call it before reading the messages. A message whose sender finds the waker signalled is
-    /// there when this returns.
-    fn reset(&self) {
-        // This must come before the swap, which allows the next signal.
-        wakeup::reset(&self.wake);
-        self.is_signalled.swap(false, Ordering::AcqRel);
-    }
 }
 
 impl SelectorHandle {
@@ -96,16 +68,13 @@ impl SelectorThread {
     /// Starts selector number `index`.
     pub fn start(index: usize) -> std::io::Result<SelectorThread> {
         let (inbox, messages) = unbounded();
-        let wake = wakeup::create()?;
-        let poller = Poller::new()?;
-        poller.add(&wake, WAKER_TOKEN, Interest::Read)?;
+        let waker = Arc::new(Waker::new()?);
         let blocked = Blocked {
-            poller,
+            poller: waker.poller()?,
             cnxns: FastMap::default(),
             due: Vec::new(),
             tried_all: Instant::now(),
         };
-        let waker = Arc::new(Waker { wake, is_signalled: AtomicBool::new(false) });
         let own_waker = Arc::clone(&waker);
         let name = format!("NIOServerCxnFactory.SelectorThread-{index}");
         let thread =

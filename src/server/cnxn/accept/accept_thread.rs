@@ -1,5 +1,5 @@
-//! `NIOServerCnxnFactory.AcceptThread`: owns a listener, accepts connections, and gives each to one
-//! of the [`CnxnThreads`].
+//! `NIOServerCnxnFactory.AcceptThread`: owns a listener, accepts connections, and gives each to
+//! the [`CnxnThreads`].
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
@@ -8,12 +8,12 @@ use std::sync::Arc;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::Socket;
 
-use super::client_tls::Security;
-use super::cnxn_table::CnxnLimit;
-use super::cnxn_threads::CnxnThreads;
-use super::open_cnxn::OpenCnxn;
-use super::server_cnxn::ServerCnxn;
-use super::server_slot::ServerSlot;
+use crate::cnxn::client_tls::Security;
+use crate::cnxn::cnxn_table::CnxnLimit;
+use crate::cnxn::cnxn_threads::CnxnThreads;
+use crate::cnxn::reader::open_cnxn::OpenCnxn;
+use crate::cnxn::server_cnxn::ServerCnxn;
+use crate::cnxn::server_slot::ServerSlot;
 use crate::common::config::ServerConfig;
 use crate::common::net::inet_address::{InetAddress, socket_address_text};
 use crate::common::net::net_utils::listen;
@@ -232,8 +232,7 @@ fn try_take(
     let cnxn = Arc::new(ServerCnxn::new(id, wire, remote, vec![ip], unsent));
     slot.cnxns().insert(&cnxn);
     log::debug!("Accepted socket connection from /{remote}");
-    // Out of threads or memory mappings, it refuses this connection and keeps the others.
-    threads.serve(OpenCnxn::new(slot, cnxn), security)?;
+    threads.serve(OpenCnxn::new(slot, cnxn), security);
     Ok(())
 }
 

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::accept_thread::{AcceptThread, ClientListener, client_port_security};
-use super::cnxn_threads::CnxnThreads;
-use super::server_slot::ServerSlot;
+use crate::cnxn::cnxn_threads::CnxnThreads;
+use crate::cnxn::server_slot::ServerSlot;
 use crate::common::net::net_utils::HostPort;
 use crate::common::net::resolver::Resolver;
 use crate::common::sync::stop_signal::StopSignal;
@@ -84,7 +84,7 @@ impl State {
 impl ClientListeners {
     /// Starts without listeners, for the connections of `slot`.
     ///
-    /// Errors: the system refuses the thread for parked connections.
+    /// Errors: the system refuses a selector or a worker.
     pub fn new(slot: &Arc<ServerSlot>, resolver: Resolver) -> io::Result<ClientListeners> {
         Ok(ClientListeners(Arc::new(Shared {
             threads: Arc::new(CnxnThreads::start(slot)?),

@@ -1,14 +1,16 @@
 //! Splits the bytes of a connection into frames: an `int` length and that many bytes.
 //!
-//! Small frames live in a fixed buffer on the reading thread's stack, so a silent connection holds
-//! no heap memory. The buffer of a larger frame grows as its bytes arrive, never ahead of them by
-//! more than [`GROWTH_BYTES`], so a hostile length costs nothing.
+//! A connection keeps only the bytes that it has received, so a silent one holds next to no memory.
+//! The buffer of a large frame grows as its bytes arrive, never ahead of them by more than
+//! [`GROWTH_BYTES`], so a hostile length costs nothing.
 
-use std::io::{self, Read};
+use std::io::{self, ErrorKind};
 
-/// The size of the stack buffer: enough for several pipelined requests of ordinary size. With 4096
-/// bytes an idle connection would touch one more page of its stack.
+/// The size of a thread's buffer for reads: enough for several pipelined requests of ordinary size. With
+/// 4096 bytes a connection's own thread would touch one more page of its stack.
 pub const SMALL_BYTES: usize = 3072;
+/// An idle connection keeps a buffer of this capacity for its pings.
+const IDLE_BYTES: usize = 16;
 /// The step by which the buffer of a large frame grows.
 const GROWTH_BYTES: usize = 64 << 10;
 
@@ -23,79 +25,79 @@ pub enum NextFrame {
     BadLength(i32),
 }
 
-/// Reads the frames of one connection.
+/// The bytes of one connection that are received and not handled yet.
+#[derive(Default)]
 pub struct FrameReader {
-    small: [u8; SMALL_BYTES],
-    /// Invariant: `start <= end <= SMALL_BYTES`.
+    bytes: Vec<u8>,
+    /// Invariant: `start <= end <= bytes.len()`. Only a large frame has bytes after `end`.
     start: usize,
     end: usize,
-    /// The current frame, without its length, if it does not fit `small`. Its first `large_end`
-    /// bytes have arrived.
-    large: Vec<u8>,
-    large_end: usize,
+    /// The length of the first frame, if it is longer than [`SMALL_BYTES`]. Nothing after it is read.
     large_length: Option<usize>,
-}
-
-impl Default for FrameReader {
-    fn default() -> Self {
-        FrameReader {
-            small: [0; SMALL_BYTES],
-            start: 0,
-            end: 0,
-            large: Vec::new(),
-            large_end: 0,
-            large_length: None,
-        }
-    }
+    /// Why no more bytes will come.
+    error: Option<io::Error>,
 }
 
 impl FrameReader {
-    /// The unconsumed bytes, for checking the first four of a connection.
+    /// Those bytes.
     #[expect(clippy::indexing_slicing, reason = "see `start`")]
     pub fn buffered(&self) -> &[u8] {
-        &self.small[self.start..self.end]
+        &self.bytes[self.start..self.end]
     }
 
     /// Whether it has no part of a frame.
     pub fn is_empty(&self) -> bool {
-        self.large_length.is_none() && self.buffered().is_empty()
+        self.start == self.end
     }
 
-    /// Drops the [`buffered`](Self::buffered) bytes.
+    /// Drops the [`buffered`](Self::buffered) bytes, and frees their memory.
     pub fn discard(&mut self) {
-        self.start = self.end;
+        *self = FrameReader { error: self.error.take(), ..FrameReader::default() };
     }
 
-    /// Reads once from `source`. `Ok(0)` is the end of the stream.
+    /// Frees the memory of earlier frames.
+    pub fn shrink(&mut self) {
+        if self.is_empty() && self.bytes.capacity() > IDLE_BYTES {
+            self.discard();
+        }
+    }
+
+    /// Reads once, by way of `buffer`. Returns false if the client has been silent. After true there may
+    /// still be nothing new, but a part of a TLS record, or a reason for [`check`](Self::check).
     #[expect(clippy::indexing_slicing, reason = "a read returns no more than its buffer holds")]
-    pub fn fill(&mut self, source: &mut impl Read) -> io::Result<usize> {
-        if let Some(length) = self.large_length {
-            if self.large_end == self.large.len() {
-                self.large.resize(length.min(self.large_end + GROWTH_BYTES), 0);
+    pub fn fill(
+        &mut self,
+        buffer: &mut [u8; SMALL_BYTES],
+        read: impl FnOnce(&mut [u8]) -> io::Result<usize>,
+    ) -> bool {
+        self.bytes.drain(..self.start);
+        self.end -= std::mem::take(&mut self.start);
+        let count = match self.large_length {
+            Some(length) => {
+                if self.end == self.bytes.len() {
+                    self.bytes.resize((4 + length).min(self.end + GROWTH_BYTES), 0);
+                }
+                read(&mut self.bytes[self.end..])
             }
-            let count = source.read(&mut self.large[self.large_end..])?;
-            self.large_end += count;
-            return Ok(count);
+            None => read(buffer).inspect(|count| self.bytes.extend_from_slice(&buffer[..*count])),
+        };
+        match count {
+            Ok(0) => self.error = Some(ErrorKind::UnexpectedEof.into()),
+            Ok(count) => self.end += count,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => self.error = Some(error),
         }
-        if self.start > 0 {
-            self.small.copy_within(self.start..self.end, 0);
-            self.end -= self.start;
-            self.start = 0;
-        }
-        let count = source.read(&mut self.small[self.end..])?;
-        self.end += count;
-        Ok(count)
+        true
+    }
+
+    /// Errors: a read has failed, or has met the end of the stream (`UnexpectedEof`).
+    pub fn check(&mut self) -> io::Result<()> {
+        self.error.take().map_or(Ok(()), Err)
     }
 
     /// Checks whether there is a complete frame of at most `length_max` bytes.
     pub fn next(&mut self, length_max: i32) -> NextFrame {
-        if let Some(length) = self.large_length {
-            return if self.large_end == length {
-                NextFrame::Frame(length)
-            } else {
-                NextFrame::More
-            };
-        }
         let buffered = self.buffered();
         let Some((head, rest)) = buffered.split_first_chunk::<4>() else { return NextFrame::More };
         let length = i32::from_be_bytes(*head);
@@ -106,35 +108,40 @@ impl FrameReader {
         if rest.len() >= length {
             return NextFrame::Frame(length);
         }
-        if 4 + length > SMALL_BYTES {
-            self.large = rest.to_vec();
-            self.large_end = self.large.len();
-            self.large_length = Some(length);
-            self.start = 0;
-            self.end = 0;
-        }
+        self.large_length = Some(length).filter(|length| 4 + length > SMALL_BYTES);
         NextFrame::More
     }
 
-    /// The length of a large frame that is incomplete.
+    /// Whether the first frame is a large one.
+    pub fn is_large(&self) -> bool {
+        self.large_length.is_some()
+    }
+
+    /// The length of a large frame, while more of it can come.
     pub fn expected(&self) -> Option<usize> {
         self.large_length
+            .filter(|length| self.buffered().len() < 4 + length && self.error.is_none())
     }
 
     /// The bytes of the frame that [`FrameReader::next`] found.
     #[expect(clippy::indexing_slicing, reason = "`next` has found so many bytes")]
     pub fn frame(&self, length: usize) -> &[u8] {
-        if self.large_length.is_some() { &self.large } else { &self.buffered()[4..4 + length] }
+        &self.buffered()[4..4 + length]
     }
 
     /// Drops this frame.
     pub fn advance(&mut self, length: usize) {
-        if self.large_length.take().is_some() {
-            self.large = Vec::new();
-        } else {
-            assert!(4 + length <= self.end - self.start, "the frame has not arrived");
-            self.start += 4 + length;
+        assert!(4 + length <= self.end - self.start, "the frame has not arrived");
+        self.start += 4 + length;
+        if self.is_large() {
+            self.discard();
         }
+    }
+
+    /// Drops small frames, up to the last `count` bytes.
+    pub fn keep_last(&mut self, count: usize) {
+        assert!(!self.is_large() && count <= self.end - self.start, "these are no small frames");
+        self.start = self.end - count;
     }
 }
 
@@ -146,6 +153,8 @@ pub fn split_frame(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
+
     use super::*;
 
     /// Returns `bytes` in pieces of `step`.
@@ -174,8 +183,10 @@ mod tests {
                     found.push(reader.frame(length).to_vec());
                     reader.advance(length);
                 }
-                NextFrame::More if reader.fill(&mut source).unwrap() == 0 => break,
-                NextFrame::More => {}
+                NextFrame::More if reader.check().is_err() => break,
+                NextFrame::More => {
+                    assert!(reader.fill(&mut [0; SMALL_BYTES], |it| source.read(it)))
+                }
                 NextFrame::BadLength(length) => panic!("{length}"),
             }
         }
@@ -195,7 +206,7 @@ mod tests {
     fn lengths_are_checked_before_anything_is_stored() {
         for length in [-1, i32::MIN, 1001, i32::MAX] {
             let mut reader = FrameReader::default();
-            reader.fill(&mut &length.to_be_bytes()[..]).unwrap();
+            reader.fill(&mut [0; SMALL_BYTES], |it| (&length.to_be_bytes()[..]).read(it));
             assert_eq!(reader.next(1000), NextFrame::BadLength(length));
         }
     }
