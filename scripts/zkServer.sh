@@ -142,55 +142,14 @@ read_flags_of_zoomain() {
   done
 }
 
-# One limit of the machine, when it allows fewer connections than the goal.
-warn_if_low() { # NAME VALUE PER_CONNECTION CONNECTIONS
-  local goal=10000 reserve=200
-  case "$2" in
-    '' | *[!0-9]*) return 0 ;; # "max", "unlimited", not there.
-  esac
-  if [ "$2" -lt $(((goal + reserve) * $3)) ]; then
-    echo "Note: $1 is $2: enough for about $(($2 / $3)) $4." >&2
-  fi
-}
-
-read_number() { # FILE
-  { read -r REPLY <"$1"; } 2>/dev/null && echo "$REPLY"
-}
-
-# The lowest pids.max from this process's control group up to the root (version 2 or version 1).
-cgroup_pids_max() {
-  local line path root value lowest=max
-  while IFS= read -r line; do
-    case "$line" in
-      0::*) root=/sys/fs/cgroup path="${line#0::}" ;;
-      *:pids:*) root=/sys/fs/cgroup/pids path="${line#*:pids:}" ;;
-      *) continue ;;
-    esac
-    # A namespace may hide the parents: then the path does not exist, and the root is what counts.
-    while :; do
-      value="$(read_number "$root${path%/}/pids.max")"
-      case "$value" in
-        '' | *[!0-9]*) ;;
-        *) if [ "$lowest" = max ] || [ "$value" -lt "$lowest" ]; then lowest="$value"; fi ;;
-      esac
-      if [ -z "$path" ] || [ "$path" = / ]; then break; fi
-      path="${path%/*}"
-    done
-  done 2>/dev/null </proc/self/cgroup
-  echo "$lowest"
-}
-
-# The thread of a busy client takes four memory mappings and one process id. Every connection takes a
-# file descriptor; their soft limit is raised to the hard one first, as a JVM does.
+# Every connection takes a file descriptor. Their soft limit is raised to the hard one first, as a JVM does.
 warn_about_limits() {
-  local busy='busy client connections'
-  ulimit -Sn "$(ulimit -Hn)" 2>/dev/null
-  warn_if_low "vm.max_map_count" "$(read_number /proc/sys/vm/max_map_count)" 4 "$busy"
-  warn_if_low "kernel.pid_max" "$(read_number /proc/sys/kernel/pid_max)" 1 "$busy"
-  warn_if_low "kernel.threads-max" "$(read_number /proc/sys/kernel/threads-max)" 1 "$busy"
-  warn_if_low "the control group's pids.max" "$(cgroup_pids_max)" 1 "$busy"
-  warn_if_low "the limit of processes (ulimit -u)" "$(ulimit -Hu)" 1 "$busy"
-  warn_if_low "the limit of open files (ulimit -Hn)" "$(ulimit -Hn)" 1 "client connections"
+  local files
+  files="$(ulimit -Hn)"
+  ulimit -Sn "$files" 2>/dev/null
+  if [ "$files" != unlimited ] && [ "$files" -lt 10200 ]; then
+    echo "Note: the limit of open files (ulimit -Hn) is $files: enough for about $files client connections." >&2
+  fi
 }
 
 is_beside_debians_java() {
