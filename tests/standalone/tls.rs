@@ -1,6 +1,5 @@
 //! TLS on the ports for clients: what a client sees is compared with Java's Netty port.
 
-use std::fmt::Debug;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::Command;
@@ -230,22 +229,6 @@ fn one_port_takes_both() {
     });
 }
 
-/// A connection that must not be refused. The server gives a handshake 10 s, and a busy machine may need
-/// more: after a failure that took long this tries again. A refusal comes at once.
-fn let_in<T, E: Debug>(connect: impl Fn() -> Result<T, E>) -> T {
-    let deadline = Instant::now() + 3 * TIMEOUT;
-    loop {
-        let started = Instant::now();
-        match connect() {
-            Ok(connected) => return connected,
-            Err(error) => {
-                let is_busy = started.elapsed() > Duration::from_secs(5) && started < deadline;
-                assert!(is_busy, "everybody is let in: {error:?}");
-            }
-        }
-    }
-}
-
 /// Meanwhile clients write, and others come and go.
 #[test]
 fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
@@ -253,9 +236,9 @@ fn new_key_stores_serve_new_connections_and_old_ones_go_on() {
     let secure = TlsServer::start(Target::Zabkeeper, &served, &[]);
     let settings = settings(Some(&known), |_| {});
     let server = Endpoint::from(secure.port.addr()).with(&Security::tls(&settings).unwrap());
-    let connect = || let_in(|| ZooKeeper::connect(&server, LONG_SESSION_MS, TIMEOUT));
+    let connect = || ZooKeeper::connect(&server, LONG_SESSION_MS, TIMEOUT).unwrap();
     let client = client(Some(&known), |_| {});
-    let shown = || let_in(|| secure.connect(&client)).wire().peer_certificates();
+    let shown = || secure.connect(&client).unwrap().wire().peer_certificates();
     std::thread::scope(|scope| {
         // Disconnected at the end of this closure, also by a failure.
         let (running, is_over) = bounded::<()>(0);

@@ -241,7 +241,7 @@ fn a_handshake_and_its_records_may_come_byte_by_byte() {
     let mut session = server.tls.tls_session().unwrap().unwrap();
     session.writer().write_all(&frame(&new_session_request(SESSION_MS).to_bytes())).unwrap();
     let mut length = [0; 4];
-    while session.reader().read(&mut length).is_err() {
+    while session.reader().read_exact(&mut length).is_err() {
         session.complete_io(&mut socket).unwrap();
     }
     assert_eq!(u32::from_be_bytes(length), 37, "the length of a connect response");
@@ -268,7 +268,9 @@ fn tls_clients_get_in_beside_a_busy_process() {
             let mut cores = CpuSet::new();
             cores.set(core);
             sched_setaffinity(None, &cores).unwrap();
-            while !is_over.load(Ordering::Relaxed) {}
+            while !is_over.load(Ordering::Relaxed) {
+                std::hint::spin_loop();
+            }
         });
         let connect = || ZooKeeper::connect(&server.tls, SESSION_MS, TIMEOUT).map(drop);
         let outcomes = [(); 40].map(|()| scope.spawn(connect)).map(|client| client.join());

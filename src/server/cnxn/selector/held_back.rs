@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use super::parked_cnxns::ParkedCnxn;
 use crate::cnxn::cnxn_handler::Deferral;
 use crate::cnxn::reader::cnxn_reader::CnxnReader;
 use crate::cnxn::reader::frame::{SMALL_BYTES, split_frame};
@@ -36,7 +37,7 @@ impl HeldBack {
 
     /// Takes out as many clients as there is capacity for, and now and then those that need none: a
     /// client with nothing in the chain may enter it although it has too many requests.
-    pub(super) fn take_ready(&mut self, now: Instant) -> Vec<Box<CnxnReader>> {
+    pub(super) fn take_ready(&mut self, now: Instant) -> Vec<ParkedCnxn> {
         let (poll, check) = self.next.unwrap_or((now, now));
         let mut ready = Vec::new();
         let Some(first) = self.clients.front().filter(|_| now >= poll) else { return ready };
@@ -55,7 +56,7 @@ impl HeldBack {
                 && fits_after(&reader, &mut large_bytes)
             {
                 capacity = capacity.saturating_sub(count(reader.buffered()));
-                ready.push(reader);
+                ready.push(ParkedCnxn::new(reader));
             } else {
                 passed_over.push(reader);
             }

@@ -61,7 +61,7 @@ impl ParkedThread {
         while self.wait() {
             let now = Instant::now();
             std::mem::swap(&mut due, &mut self.ready);
-            let released = self.held_back.take_ready(now).into_iter().map(ParkedCnxn::new);
+            let released = self.held_back.take_ready(now).into_iter();
             for parked in released.chain(due.drain(..)) {
                 // A fault in a client's request ends its connection, or those of the round.
                 let _ = catch_unwind(AssertUnwindSafe(|| self.serve(parked, now, &mut buffer)));
