@@ -11,18 +11,16 @@ pub mod side_spec;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::client::{Endpoint, Security, four_letter_word};
+use crate::client::{Endpoint, Security};
 use crate::common::net::reserved_port::Port;
 use crate::common::text::properties::escape_value;
+use crate::ensemble::{Ensemble, Member, Srvr, roles, write_myid};
 pub use crate::ensemble::{Implementation, process};
-use crate::ensemble::{Member, Peers, write_myid};
-use crate::status::verdict::srvr_field;
 pub use error::LaunchError;
 use protection::Protection;
 
@@ -33,12 +31,9 @@ pub const SUPER_DIGEST: &str = "super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
 pub const SUPER_TOKEN: &str = "super:secret";
 
 /// How long a server may take to start. A JVM under load is slow.
-const START_MAX: Duration = Duration::from_secs(60);
-/// How long to ask on one connection. A starting server may accept a connection and never answer
-/// it, but it answers the next one.
-const ASK_MAX: Duration = Duration::from_secs(2);
+pub(crate) const START_MAX: Duration = Duration::from_secs(60);
 /// How long a server may take to end after SIGTERM.
-const STOP_MAX: Duration = Duration::from_secs(20);
+pub(crate) const STOP_MAX: Duration = Duration::from_secs(20);
 
 /// What an isolated server still needs to find its programs and files.
 const KEPT_VARIABLES: [&str; 5] = ["PATH", "JAVA_HOME", "LD_LIBRARY_PATH", "LANG", "LC_ALL"];
@@ -108,6 +103,45 @@ impl Setup {
         self.tick_ms = tick_ms;
         self
     }
+
+    /// Starts a member of `ensemble`, and does not wait for it. The first start creates its files.
+    pub(crate) fn start_member(
+        &self,
+        implementation: &Implementation,
+        ensemble: &mut Ensemble,
+        id: u16,
+    ) -> anyhow::Result<()> {
+        let setup = self.completed(implementation, &ensemble.dir.join(id.to_string()), false)?;
+        if !ensemble.nodes.contains_key(&id) {
+            ensemble.security = self.protection.security()?;
+            ensemble.create(id, &ensemble.ports.clone(), &setup.conf.join("\n"))?;
+        }
+        ensemble.start(id, implementation, &setup.properties)
+    }
+
+    /// With all lines and properties but the port and the data directory. `dir` is the server's.
+    fn completed(
+        &self,
+        implementation: &Implementation,
+        dir: &Path,
+        is_isolated: bool,
+    ) -> Result<Setup, LaunchError> {
+        let mut setup = self.clone();
+        let tick = if self.tick_ms == 0 { 500 } else { self.tick_ms };
+        setup.conf.insert(0, format!("tickTime={tick}\nadmin.enableServer=false"));
+        self.protection.configure(&mut setup.conf, &mut setup.properties)?;
+        // Without a configuration Log4j logs only errors. Apache's releases bring one for Logback.
+        if let Implementation::Java(java) = implementation
+            && (is_isolated || java.home().is_some_and(|home| !home.join(LOG4J_FILE).exists()))
+        {
+            let file = dir.join(LOG4J_FILE);
+            fs::create_dir_all(dir)
+                .and_then(|()| fs::write(&file, LOG4J_SETTINGS))
+                .map_err(io_error(&file))?;
+            setup.properties.insert(0, format!("log4j2.configurationFile={LOG4J_FILE}"));
+        }
+        Ok(setup)
+    }
 }
 
 /// A running or stopped server with its directory. Dropping it kills the process and removes the
@@ -132,23 +166,6 @@ impl Server {
         server.member.owns_dir = true;
         server.security = setup.protection.security()?;
         server.restart()?;
-        Ok(server)
-    }
-
-    /// A stopped member of an ensemble, with a fresh data directory.
-    pub fn member(
-        implementation: &Implementation,
-        setup: &Setup,
-        ensemble: &Peers,
-        id: u16,
-    ) -> Result<Server, LaunchError> {
-        let mut server = Server::on_dir(&fresh_dir()?, implementation, setup);
-        server.member.owns_dir = true;
-        server.security = setup.protection.security()?;
-        server.setup.conf.extend(ensemble.lines());
-        let data = server.dir().join("data");
-        write_myid(&data, id)
-            .map_err(|error| LaunchError::Io(data.display().to_string(), error))?;
         Ok(server)
     }
 
@@ -224,33 +241,16 @@ impl Server {
     /// The same with another time limit.
     pub(crate) fn restart_within(&mut self, limit: Duration) -> Result<(), LaunchError> {
         self.spawn()?;
-        let deadline = Instant::now() + limit;
-        loop {
-            self.check_alive()?;
-            if self.srvr().is_some_and(|text| srvr_field(&text, "Mode").is_some()) {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                self.kill();
-                return Err(self.dead(format!("no answer to srvr in {} s", limit.as_secs())));
-            }
-            // Answering slows down a server that starts.
-            std::thread::sleep(Duration::from_millis(40));
-        }
-    }
-
-    /// Fails if the server has ended by itself.
-    pub(crate) fn check_alive(&mut self) -> Result<(), LaunchError> {
-        self.member.ended().map_or(Ok(()), |status| Err(self.dead(format!("exit status {status}"))))
-    }
-
-    /// The answer to `srvr`, if one comes soon.
-    pub(crate) fn srvr(&self) -> Option<String> {
-        four_letter_word(self.endpoint(), "srvr", ASK_MAX).ok()
-    }
-
-    fn dead(&self, why: String) -> LaunchError {
-        LaunchError::Dead { name: self.implementation.to_string(), why, log: self.log_tail() }
+        let ask = |_| match self.member.ended() {
+            Some(status) => anyhow::bail!("exit status {status}"),
+            None => Ok(Srvr::of(self.endpoint(), roles::ASK_TIMEOUT)),
+        };
+        let has_mode = |answers: &[Srvr]| answers.iter().all(|answer| answer.mode.is_some());
+        roles::await_answers(&[1], limit, "no mode in srvr", ask, has_mode).map_err(|error| {
+            self.kill();
+            let name = self.implementation.to_string();
+            LaunchError::Dead { name, why: error.to_string(), log: self.log_tail() }
+        })
     }
 
     /// Starts a stopped server with the same data, and does not wait for it.
@@ -259,15 +259,12 @@ impl Server {
         let port = self.port.insert(claim_port()?).number();
         self.other_ports.clear();
         let conf = self.member.dir.join(format!("{}.cfg", self.implementation));
-        let tick = if self.setup.tick_ms == 0 { 500 } else { self.setup.tick_ms };
         let data = self.member.dir.join("data");
         let mut text = format!(
-            "clientPort={port}\nclientPortAddress=127.0.0.1\ndataDir={}\ntickTime={tick}\n\
-             admin.enableServer=false\n",
+            "clientPort={port}\nclientPortAddress=127.0.0.1\ndataDir={}\n",
             escape_value(&data.to_string_lossy()),
         );
-        let mut setup = self.setup.clone();
-        self.setup.protection.configure(&mut setup.conf, &mut setup.properties)?;
+        let setup = self.setup.completed(&self.implementation, self.dir(), self.is_isolated)?;
         for line in &setup.conf {
             for (index, part) in line.split("{port}").enumerate() {
                 if index > 0 {
@@ -279,23 +276,11 @@ impl Server {
             }
             text.push('\n');
         }
-        let io = |path: &Path| {
-            let path = path.display().to_string();
-            move |error| LaunchError::Io(path, error)
-        };
-        fs::create_dir_all(&data).map_err(io(&data))?;
-        fs::write(&conf, text).map_err(io(&conf))?;
+        fs::create_dir_all(&data).map_err(io_error(&data))?;
+        fs::write(&conf, text).map_err(io_error(&conf))?;
         let my_id = data.join("myid");
         if setup.conf.iter().any(|line| line.starts_with("server.1=")) && !my_id.exists() {
-            write_myid(&data, 1).map_err(io(&my_id))?;
-        }
-        // Without a configuration Log4j logs only errors. Apache's releases bring one for Logback.
-        if let Implementation::Java(java) = &self.implementation
-            && (self.is_isolated || java.home().is_some_and(|home| !home.join(LOG4J_FILE).exists()))
-        {
-            let file = self.member.dir.join(LOG4J_FILE);
-            fs::write(&file, LOG4J_SETTINGS).map_err(io(&file))?;
-            setup.jvm.insert(0, format!("-Dlog4j2.configurationFile={LOG4J_FILE}"));
+            write_myid(&data, 1).map_err(io_error(&my_id))?;
         }
         let mut command = self.implementation.command(&conf, &setup.jvm, &setup.properties);
         for (name, _) in std::env::vars_os().filter(|_| self.is_isolated) {
@@ -360,17 +345,11 @@ fn claim_port() -> Result<Port, LaunchError> {
 
 /// Creates a new temporary directory. It is private, because a replay puts users' data there.
 pub fn fresh_dir() -> Result<PathBuf, LaunchError> {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let io = |path: &Path, error| LaunchError::Io(path.display().to_string(), error);
-    loop {
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("zabkeeper-compare-{}-{number}", std::process::id());
-        let dir = std::env::temp_dir().join(name);
-        match fs::DirBuilder::new().mode(0o700).create(&dir) {
-            Ok(()) => return Ok(dir),
-            // An earlier process with the same number has left it behind.
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(io(&dir, error)),
-        }
-    }
+    let mut builder = tempfile::Builder::new();
+    builder.prefix("zabkeeper-compare-").permissions(fs::Permissions::from_mode(0o700));
+    builder.tempdir().map(tempfile::TempDir::keep).map_err(io_error(&std::env::temp_dir()))
+}
+
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> LaunchError {
+    |error| LaunchError::Io(path.display().to_string(), error)
 }

@@ -2,16 +2,15 @@
 //! its chain of request processors.
 
 use std::fmt;
-use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use clap::ValueEnum;
 
-use super::{Implementation, LaunchError, START_MAX, Server, Setup, claim_port};
-use crate::client::{ClientError, ZooKeeper};
+use super::{Implementation, LaunchError, START_MAX, Setup};
+use crate::client::{ClientError, Endpoint, ZooKeeper};
 use crate::common::net::reserved_port::Port;
-use crate::ensemble::Peers;
+use crate::ensemble::{Ensemble, Peers, Relaying, Srvr};
 use crate::proto::{Acl, CreateMode};
-use crate::status::verdict::srvr_field;
 
 /// The role of the server that gets the requests, as `srvr` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -58,11 +57,11 @@ pub struct Placement {
 
 /// A server with the rest of its ensemble. Dropping it ends all of them.
 pub struct Placed {
-    pub server: Server,
+    pub endpoint: Endpoint,
     pub placement: Placement,
+    implementation: Implementation,
     setup: Setup,
-    others: Vec<Server>,
-    _ensemble: Peers,
+    ensemble: Ensemble,
     _master_port: Port,
 }
 
@@ -98,35 +97,39 @@ impl Placement {
         implementation: &Implementation,
         setup: &Setup,
     ) -> Result<Placed, LaunchError> {
-        let mut modes = vec!["follower", "leader"];
-        modes.extend((self.role == Role::Observer).then_some("observer"));
-        let ensemble = Peers::claim("127.0.0.1", 2, u16::from(self.role == Role::Observer))
-            .map_err(|error| LaunchError::Io("a free port".into(), error))?;
-        let master_port = claim_port()?;
+        self.form(implementation, setup).map_err(|error| LaunchError::Dead {
+            name: implementation.to_string(),
+            why: format!("as {self}"),
+            log: format!("{error:#}"),
+        })
+    }
+
+    fn form(self, implementation: &Implementation, setup: &Setup) -> Result<Placed> {
+        let peers = Peers::claim("127.0.0.1", 2, u16::from(self.role == Role::Observer))?;
+        let ids = Vec::from_iter(peers.peers.iter().map(|peer| peer.id));
+        let mut ensemble = Ensemble::new(None, peers, Relaying::default())?;
+        let master_port = Port::claim()?;
         let of_members = self.configure(setup, master_port.number());
-        let mut others = Vec::new();
-        for id in (1..).take(modes.len()) {
-            let mut server = Server::member(implementation, &of_members, &ensemble, id)?;
-            server.spawn()?;
-            others.push(server);
-        }
-        others.iter_mut().zip(modes).try_for_each(|(server, mode)| await_mode(server, mode))?;
-        let mut server = others.remove(match self.role {
-            Role::Follower | Role::ReadOnly => 0,
-            Role::Leader => 1,
-            Role::Observer => 2,
-        });
+        ids.iter()
+            .try_for_each(|id| of_members.start_member(implementation, &mut ensemble, *id))?;
+        ensemble.await_roles(&ids, START_MAX, are(&["follower", "leader", "observer"]))?;
+        let id = match self.role {
+            Role::Follower | Role::ReadOnly => 1,
+            Role::Leader => 2,
+            Role::Observer => 3,
+        };
+        let endpoint = ensemble.node(id)?.endpoint();
         if self.role == Role::ReadOnly {
-            fill(&server).map_err(|error| server.dead(error.to_string()))?;
-            others.clear();
-            await_mode(&mut server, "read-only")?;
+            fill(&endpoint)?;
+            ensemble.kill(&[2])?;
+            ensemble.await_roles(&[id], START_MAX, are(&["read-only"]))?;
         }
         Ok(Placed {
-            server,
+            endpoint,
             placement: self,
+            implementation: implementation.clone(),
             setup: setup.clone(),
-            others,
-            _ensemble: ensemble,
+            ensemble,
             _master_port: master_port,
         })
     }
@@ -161,9 +164,8 @@ impl Placement {
 impl Placed {
     /// Replaces the ensemble with an empty one.
     pub(super) fn renew(&mut self) -> Result<(), LaunchError> {
-        self.server.kill();
-        self.others.clear();
-        *self = self.placement.start(self.server.implementation(), &self.setup)?;
+        self.ensemble.nodes.clear();
+        *self = self.placement.start(&self.implementation, &self.setup)?;
         Ok(())
     }
 }
@@ -185,23 +187,13 @@ fn name(value: &impl ValueEnum) -> String {
     value.to_possible_value().iter().map(|it| it.get_name()).collect()
 }
 
-fn await_mode(server: &mut Server, mode: &str) -> Result<(), LaunchError> {
-    let deadline = Instant::now() + START_MAX;
-    while server.srvr().is_none_or(|text| srvr_field(&text, "Mode") != Some(mode)) {
-        server.check_alive()?;
-        if Instant::now() > deadline {
-            return Err(
-                server.dead(format!("its mode is not {mode} after {} s", START_MAX.as_secs()))
-            );
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
-    Ok(())
+fn are(roles: &[&str]) -> impl Fn(&[Srvr]) -> bool {
+    |answers| answers.iter().zip(roles.iter()).all(|(answer, role)| answer.role() == *role)
 }
 
 /// Creates the znodes that scenarios read most, since a read-only server lets them create none.
-fn fill(server: &Server) -> Result<(), ClientError> {
-    let mut zk = ZooKeeper::connect(server.endpoint(), 60_000, START_MAX)?;
+fn fill(server: &Endpoint) -> Result<(), ClientError> {
+    let mut zk = ZooKeeper::connect(server, 60_000, START_MAX)?;
     for path in ["/t", "/t/n", "/t/a", "/t/a/b"] {
         zk.create(path, Some(b"data"), &Acl::open_unsafe(), CreateMode::Persistent)?;
     }

@@ -69,29 +69,22 @@ impl Side {
         match &self.server {
             SideServer::At(endpoint) => endpoint.clone(),
             SideServer::Started(server) => server.endpoint(),
-            SideServer::Placed(placed) => placed.server.endpoint(),
-        }
-    }
-
-    /// The server's process, if this program has started it.
-    pub fn server(&mut self) -> Option<&mut Server> {
-        match &mut self.server {
-            SideServer::At(_) => None,
-            SideServer::Started(server) => Some(server),
-            SideServer::Placed(placed) => Some(&mut placed.server),
+            SideServer::Placed(placed) => placed.endpoint.clone(),
         }
     }
 
     /// Restarts the server with an empty data directory. Returns false if this program has not
     /// started it.
     pub fn renew(&mut self) -> Result<bool, LaunchError> {
-        if let SideServer::Placed(placed) = &mut self.server {
-            return placed.renew().map(|()| true);
+        match &mut self.server {
+            SideServer::At(_) => return Ok(false),
+            SideServer::Placed(placed) => placed.renew()?,
+            SideServer::Started(server) => {
+                server.kill();
+                server.clear_data()?;
+                server.restart()?;
+            }
         }
-        let Some(server) = self.server() else { return Ok(false) };
-        server.kill();
-        server.clear_data()?;
-        server.restart()?;
         Ok(true)
     }
 }

@@ -12,6 +12,7 @@ use super::{Facts, Subject};
 use crate::client::{ClientError, ZooKeeper, new_session_request};
 use crate::common::net::http_exchange::HttpResponse;
 use crate::compare::launch::Implementation;
+use crate::ensemble::Peers;
 use crate::proto::messages::{ConnectRequest, DeleteRequest};
 use crate::proto::multi::MultiOp;
 use crate::proto::{Acl, CreateMode};
@@ -57,15 +58,16 @@ const ROLES: [&str; 3] = ["leader", "follower", "observer"];
 /// also changes the admin command `monitor`, so both sides need it or neither.
 pub fn facts(implementation: &Implementation, with_metrics: bool) -> anyhow::Result<Facts> {
     let mut facts = Facts::new();
-    let mut alone = Member::alone(implementation, with_metrics)?;
-    add_commands(&alone, "standalone", &mut facts)?;
-    add_metrics(&alone, "standalone", &mut facts)?;
-    add_owners_commands(&alone, "standalone", &mut facts)?;
-    alone.server.stop();
-    add_audit_log(&alone, "standalone", &mut facts);
+    let mut alone = Members::start(implementation, Peers::default(), with_metrics)?;
+    for member in &alone.all {
+        add_commands(member, "standalone", &mut facts)?;
+        add_metrics(member, "standalone", &mut facts)?;
+        add_owners_commands(member, "standalone", &mut facts)?;
+    }
+    add_audit_log(&alone.stop(0)?, "standalone", &mut facts);
 
-    let mut ensemble = Members::start(implementation, with_metrics)?;
-    ensemble.sort_by_role(&ROLES)?;
+    let mut ensemble =
+        Members::start(implementation, Peers::claim("127.0.0.1", 2, 1)?, with_metrics)?;
     for (member, role) in ensemble.all.iter().zip(ROLES) {
         add_commands(member, role, &mut facts).context(role)?;
     }
@@ -81,16 +83,15 @@ pub fn facts(implementation: &Implementation, with_metrics: bool) -> anyhow::Res
     add_metrics(looking, "looking", &mut facts)?;
     add_owners_commands(looking, "looking", &mut facts)?;
     add_read_only(ensemble.serve_read_only()?, &mut facts).context("read-only")?;
-    for (member, role) in ensemble.all.iter_mut().zip(ROLES) {
-        member.server.stop();
-        add_audit_log(member, role, &mut facts);
+    for (index, role) in ROLES.into_iter().enumerate() {
+        add_audit_log(&ensemble.stop(index)?, role, &mut facts);
     }
     Ok(facts)
 }
 
 /// The commands, while a client is there.
 fn add_commands(member: &Member, role: &'static str, facts: &mut Facts) -> anyhow::Result<()> {
-    let mut client = ZooKeeper::connect(member.server.endpoint(), 20_000, TIMEOUT)?;
+    let mut client = ZooKeeper::connect(&member.endpoint, 20_000, TIMEOUT)?;
     act(&mut client, role)?;
     facts.insert(Subject { role, what: "admin commands" }, commands(member)?);
     client.close()?;
@@ -101,7 +102,7 @@ fn add_commands(member: &Member, role: &'static str, facts: &mut Facts) -> anyho
 fn add_read_only(member: &Member, facts: &mut Facts) -> anyhow::Result<()> {
     let role = "read-only";
     let request = ConnectRequest { read_only: Some(true), ..new_session_request(20_000) };
-    let mut client = ZooKeeper::connect_with(member.server.endpoint(), &request, TIMEOUT)?;
+    let mut client = ZooKeeper::connect_with(&member.endpoint, &request, TIMEOUT)?;
     // The nodes that this server's clients created while it was a follower.
     client.get("/follower", true)?;
     client.children("/follower", true)?;
@@ -165,9 +166,8 @@ fn add_metrics(member: &Member, role: &'static str, facts: &mut Facts) -> anyhow
     Ok(())
 }
 
-/// The log is complete when the server has ended.
-fn add_audit_log(member: &Member, role: &'static str, facts: &mut Facts) {
-    let lines = audit_lines(&member.server.log()).into_iter().collect();
+fn add_audit_log(log: &str, role: &'static str, facts: &mut Facts) {
+    let lines = audit_lines(log).into_iter().collect();
     facts.insert(Subject { role, what: AUDIT_LOG }, lines);
 }
 

@@ -4,15 +4,14 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{Context, bail};
 
-use crate::client::four_letter_word;
+use crate::client::Endpoint;
 use crate::common::net::http_exchange::{HttpRequest, HttpResponse};
 use crate::common::net::reserved_port::Port;
 use crate::common::net::wire::Wire;
-use crate::compare::launch::{Implementation, Server, Setup};
-use crate::ensemble::Peers;
-use crate::status::verdict::srvr_field;
+use crate::compare::launch::{Implementation, START_MAX, STOP_MAX, Setup};
+use crate::ensemble::{Ensemble, Peers, Relaying, Srvr};
 
 /// How long to wait for anything that a healthy server does at once.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -23,7 +22,9 @@ const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetr
 
 /// A server with its ports for operators.
 pub(super) struct Member {
-    pub(super) server: Server,
+    id: u16,
+    pub(super) endpoint: Endpoint,
+    setup: Setup,
     admin: Port,
     /// `None` without metrics for Prometheus.
     metrics: Option<Port>,
@@ -36,16 +37,6 @@ pub fn has_metrics(implementation: &Implementation) -> bool {
 }
 
 impl Member {
-    /// Starts a server alone.
-    pub(super) fn alone(
-        implementation: &Implementation,
-        with_metrics: bool,
-    ) -> anyhow::Result<Member> {
-        let (admin, metrics) = ports(with_metrics)?;
-        let server = Server::start(implementation, &setup(&admin, metrics.as_ref(), &[]))?;
-        Ok(Member { server, admin, metrics })
-    }
-
     /// Asks the admin server.
     pub(super) fn admin(&self, path: &str) -> anyhow::Result<HttpResponse> {
         ask(&self.admin, path, &[], None)
@@ -71,73 +62,60 @@ impl Member {
         let answer = self.admin("/commands/ruok").and_then(text).ok()?;
         Some(!answer.contains("not currently serving"))
     }
-
-    /// A line of `srvr`, after its name.
-    fn srvr(&self, name: &str) -> Option<String> {
-        let answer = four_letter_word(self.server.endpoint(), "srvr", TIMEOUT).ok()?;
-        srvr_field(&answer, name).map(str::to_owned)
-    }
 }
 
-/// The members of an ensemble. Dropping it ends them.
+/// One server, or the members of an ensemble. Dropping it ends them.
 pub(super) struct Members {
+    /// The leader comes first, and the observer last.
     pub(super) all: Vec<Member>,
-    _ensemble: Peers,
+    ensemble: Ensemble,
+    implementation: Implementation,
 }
 
 impl Members {
-    /// Starts two voters and an observer, which is the last member.
+    /// Starts these `peers`, or without any a server alone.
     pub(super) fn start(
         implementation: &Implementation,
+        peers: Peers,
         with_metrics: bool,
     ) -> anyhow::Result<Members> {
-        let ensemble = Peers::claim("127.0.0.1", 2, 1)?;
-        let limits = ["initLimit=20", "syncLimit=8"].map(str::to_owned);
+        let ids = Vec::from_iter((1..).take(peers.peers.len().max(1)));
+        let mut ensemble = Ensemble::new(None, peers, Relaying::default())?;
         let mut all = Vec::new();
-        for peer in &ensemble.peers {
-            let (admin, metrics) = ports(with_metrics)?;
-            let setup = setup(&admin, metrics.as_ref(), &limits);
-            let server = Server::member(implementation, &setup, &ensemble, peer.id)?;
-            all.push(Member { server, admin, metrics });
+        for &id in &ids {
+            let admin = Port::claim()?;
+            let metrics = with_metrics.then(Port::claim).transpose()?;
+            let mut setup = setup(&admin, metrics.as_ref());
+            setup.conf.extend((ids.len() > 1).then(|| "initLimit=20\nsyncLimit=8".to_owned()));
+            setup.start_member(implementation, &mut ensemble, id)?;
+            all.push(Member { id, endpoint: ensemble.node(id)?.endpoint(), setup, admin, metrics });
         }
-        // None of them serves alone.
-        thread::scope(|scope| {
-            let starts: Vec<_> =
-                all.iter_mut().map(|member| scope.spawn(|| member.server.restart())).collect();
-            for start in starts {
-                start.join().map_err(|_| anyhow!("a thread has died"))??;
-            }
-            anyhow::Ok(())
-        })?;
-        Ok(Members { all, _ensemble: ensemble })
-    }
-
-    /// Puts the members into the order of these roles.
-    pub(super) fn sort_by_role(&mut self, roles: &[&str]) -> anyhow::Result<()> {
-        let place_of = |member: &Member| {
-            let mode = member.srvr("Mode").unwrap_or_default();
-            roles.iter().position(|role| *role == mode)
-        };
-        self.all.sort_by_cached_key(place_of);
-        let is_there = self.all.iter().map(place_of).eq((0..roles.len()).map(Some));
-        ensure!(is_there, "the members do not have the roles {roles:?}");
-        Ok(())
+        ensemble.await_serving(&ids, START_MAX)?;
+        let leader = ensemble.leader();
+        all.sort_by_key(|member| Some(member.id) != leader);
+        Ok(Members { all, ensemble, implementation: implementation.clone() })
     }
 
     /// Waits until all have applied the same transactions.
-    pub(super) fn await_same_zxid(&self) -> anyhow::Result<()> {
-        await_that("all members have the same zxid", || {
-            let zxids: Vec<_> = self.all.iter().map(|member| member.srvr("Zxid")).collect();
-            zxids.windows(2).all(|pair| pair.first() == pair.last())
-        })
+    pub(super) fn await_same_zxid(&mut self) -> anyhow::Result<()> {
+        let ids = Vec::from_iter(self.all.iter().map(|member| member.id));
+        let are_same = |all: &[Srvr]| all.is_sorted_by(|one, next| one.zxid == next.zxid);
+        self.ensemble.await_roles(&ids, TIMEOUT, are_same).context("the members' zxids differ")
     }
 
-    /// Ends all but the last one, the observer, and waits until that has no role any more.
+    /// Ends the member at this place of `all`, and returns its log, which is complete then.
+    pub(super) fn stop(&mut self, index: usize) -> anyhow::Result<String> {
+        let id = self.all.get(index).context("no such member")?.id;
+        let member = &mut self.ensemble.node_mut(id)?.member;
+        member.stop(STOP_MAX);
+        Ok(member.log())
+    }
+
+    /// Ends both voters, and waits until the observer has no role any more.
     pub(super) fn leave_observer_alone(&mut self) -> anyhow::Result<&Member> {
-        let Some((observer, voters)) = self.all.split_last_mut() else { bail!("no members") };
-        for voter in voters {
-            voter.server.stop();
-        }
+        self.stop(0)?;
+        self.stop(1)?;
+        let observer = self.all.last().context("no members")?;
         await_that("the observer notices that its leader is gone", || {
             observer.serves() == Some(false)
         })?;
@@ -148,12 +126,11 @@ impl Members {
     /// clients. It gives them local sessions, because it could not give them others.
     pub(super) fn serve_read_only(&mut self) -> anyhow::Result<&Member> {
         let [_, member, ..] = self.all.as_mut_slice() else { bail!("no second member") };
-        let setup = member.server.setup_mut();
-        setup.conf.push("localSessionsEnabled=true".to_owned());
-        setup.properties.push("readonlymode.enabled=true".to_owned());
-        member.server.restart()?;
-        let mode = member.srvr("Mode").unwrap_or_default();
-        ensure!(mode == "read-only", "a voter without a quorum has the mode {mode}");
+        self.ensemble.node(member.id)?.member.set_conf("localSessionsEnabled", "true")?;
+        member.setup.properties.push("readonlymode.enabled=true".to_owned());
+        member.setup.start_member(&self.implementation, &mut self.ensemble, member.id)?;
+        let is_read_only = |all: &[Srvr]| all.iter().all(|answer| answer.role() == "read-only");
+        self.ensemble.await_roles(&[member.id], START_MAX, is_read_only)?;
         await_that("the admin server knows the read-only server", || {
             member.serves() == Some(true)
         })?;
@@ -172,12 +149,7 @@ fn await_that(what: &str, mut is_so: impl FnMut() -> bool) -> anyhow::Result<()>
     Ok(())
 }
 
-fn ports(with_metrics: bool) -> anyhow::Result<(Port, Option<Port>)> {
-    let metrics = with_metrics.then(Port::claim).transpose()?;
-    Ok((Port::claim()?, metrics))
-}
-
-fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
+fn setup(admin: &Port, metrics: Option<&Port>) -> Setup {
     let mut conf = vec![
         "admin.enableServer=true".to_owned(),
         "admin.serverAddress=127.0.0.1".to_owned(),
@@ -190,7 +162,6 @@ fn setup(admin: &Port, metrics: Option<&Port>, more: &[String]) -> Setup {
         conf.push(format!("metricsProvider.className={PROMETHEUS}"));
         conf.push(format!("metricsProvider.httpPort={}", port.number()));
     }
-    conf.extend_from_slice(more);
     // Both log it as the user of the server itself.
     Setup { conf, properties: vec!["user.name=operator".to_owned()], ..Setup::default() }
 }

@@ -9,12 +9,10 @@ use anyhow::{Context, bail};
 use rustix::process::Signal;
 
 use super::removals::remove_files;
-use crate::client::four_letter_word;
 use crate::compare::faults::case::{Case, Kind};
 use crate::compare::faults::settings::Settings;
-use crate::ensemble::{self, Implementation, Peer, Peers, QUICK_START, write_myid};
+use crate::ensemble::{self, Implementation, Peer, Peers, QUICK_START, Srvr, roles, write_myid};
 use crate::fault::{CLIENTS, Disks, Host, Loss, Network, Proxy};
-use crate::status::verdict::srvr_field;
 
 const CLIENT_PORT: u16 = 2181;
 const QUORUM_PORT: u16 = 2888;
@@ -210,13 +208,9 @@ impl Members {
         Ok(())
     }
 
-    /// The leader with the latest epoch. A replaced one may not know of its successor.
+    /// See [`roles::leader`].
     pub(super) fn leader(&self) -> Option<u8> {
-        let claims = self.all.iter().filter_map(|member| {
-            let (_, zxid) = member.mode().filter(|(mode, _)| mode == "leader")?;
-            Some((zxid, member.host.id))
-        });
-        claims.max().map(|(_, id)| id)
+        roles::leader(self.all.iter().map(|member| (member.host.id, member.srvr())))
     }
 
     /// Whether all members serve that are not down. Errors: one has ended.
@@ -225,7 +219,7 @@ impl Members {
         if let Some(member) = self.all.iter().find(|member| member.has_crashed) {
             bail!("member {} has ended; {}", member.host.id, member.server.log_tail());
         }
-        Ok(self.all.iter().all(|member| member.is_down || member.mode().is_some()))
+        Ok(self.all.iter().all(|member| member.is_down || member.srvr().is_serving()))
     }
 
     fn losses(&self) -> Vec<Loss> {
@@ -283,16 +277,9 @@ impl Member {
         self.server.kill();
     }
 
-    /// Its role and its last zxid, if it leads or follows.
-    pub(super) fn mode(&self) -> Option<(String, u64)> {
-        if self.has(Kind::Pause) || self.has(Kind::Unplug) {
-            return None;
-        }
-        let answer = four_letter_word(self.address(), "srvr", ASK_TIMEOUT).ok()?;
-        let zxid =
-            u64::from_str_radix(srvr_field(&answer, "Zxid")?.strip_prefix("0x")?, 16).ok()?;
-        let mode = srvr_field(&answer, "Mode").filter(|mode| *mode != "read-only")?;
-        Some((mode.to_owned(), zxid))
+    pub(super) fn srvr(&self) -> Srvr {
+        let is_silent = self.has(Kind::Pause) || self.has(Kind::Unplug);
+        if is_silent { Srvr::default() } else { Srvr::of(self.address(), ASK_TIMEOUT) }
     }
 
     fn has(&self, kind: Kind) -> bool {

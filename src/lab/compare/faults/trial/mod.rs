@@ -286,7 +286,8 @@ impl Trial<'_> {
             self.members.supervise()?;
             missing = 0;
             for member in self.members.all.iter().filter(|member| member.should_run()) {
-                let ask = || member.mode().and_then(|_| stored_writes(member.address()).ok());
+                let ask =
+                    || member.srvr().is_serving().then(|| stored_writes(member.address()).ok())?;
                 let nodes = stored.remove(&member.host.id).or_else(ask);
                 missing += u64::from(nodes.is_none());
                 stored.extend(nodes.map(|nodes| (member.host.id, nodes)));
