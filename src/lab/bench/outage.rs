@@ -165,7 +165,7 @@ struct Writer<'a> {
     server_count: usize,
     recovery: &'a Recovery,
     writes_after_kill: u64,
-    session: MovingSession<'a>,
+    session: MovingSession,
     path: String,
     data: Vec<u8>,
     outcome: Outcome,

@@ -72,7 +72,7 @@ struct Client<'a> {
     args: &'a PausesArgs,
     dir: &'a str,
     index: u32,
-    session: MovingSession<'a>,
+    session: MovingSession,
     data: Vec<u8>,
     /// For each measured second, the longest latency of the requests that were due in it.
     longest_ns: &'a [AtomicU64],

@@ -15,7 +15,7 @@ pub mod process;
 pub(crate) mod quoting;
 pub mod relay;
 pub mod roles;
-pub(crate) mod session;
+pub mod session;
 pub mod tree;
 
 pub use implementation::Implementation;

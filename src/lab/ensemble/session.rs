@@ -5,10 +5,11 @@ use std::time::Duration;
 use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
 use crate::proto::Zxid;
 
-pub(crate) struct MovingSession<'a> {
-    servers: &'a [Endpoint],
-    /// The index of the next server.
-    next: usize,
+pub struct MovingSession {
+    /// Never empty. An open connection stays when they change.
+    pub servers: Vec<Endpoint>,
+    /// Counts the servers that it has left.
+    index: usize,
     session_timeout_ms: i32,
     /// The time to wait for a connection or an answer.
     timeout: Duration,
@@ -18,17 +19,17 @@ pub(crate) struct MovingSession<'a> {
     last_zxid: Zxid,
 }
 
-impl<'a> MovingSession<'a> {
-    pub(crate) fn new(
-        servers: &'a [Endpoint],
+impl MovingSession {
+    pub fn new(
+        servers: &[Endpoint],
         first: usize,
         session_timeout_ms: i32,
         timeout: Duration,
-    ) -> MovingSession<'a> {
+    ) -> MovingSession {
         assert!(!servers.is_empty(), "a session needs a server");
         MovingSession {
-            servers,
-            next: first,
+            servers: servers.to_vec(),
+            index: first,
             session_timeout_ms,
             timeout,
             connection: None,
@@ -39,28 +40,40 @@ impl<'a> MovingSession<'a> {
 
     /// Makes one attempt. After any error but a server's code, the next one goes to the next server.
     /// After an expiry it opens a new session.
-    pub(crate) fn call<T>(
+    pub fn call<T>(
         &mut self,
         request: impl FnOnce(&mut ZooKeeper) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
         let mut zk = match self.connection.take() {
             Some(zk) => zk,
-            None => self.connect()?,
+            None => self.connect().inspect_err(|_| self.index += 1)?,
         };
         let result = request(&mut zk);
         self.last_zxid = self.last_zxid.max(zk.last_zxid());
-        match result {
-            Ok(_) | Err(ClientError::Code(_)) => self.connection = Some(zk),
-            // The next connection continues the count of requests from here.
-            Err(_) => self.credentials = Some(zk.credentials()),
+        self.connection = Some(zk);
+        if result.as_ref().is_err_and(|error| error.code().is_none()) {
+            self.leave_server();
         }
         result
     }
 
+    /// Drops the connection, if there is one, so that the next call goes to the next server.
+    pub fn leave_server(&mut self) {
+        if let Some(zk) = self.connection.take() {
+            // The next connection continues the count of requests from here.
+            self.credentials = Some(zk.credentials());
+            self.index += 1;
+        }
+    }
+
+    /// The server of its connection, or else of its next attempt.
     #[expect(clippy::indexing_slicing, reason = "the remainder is in bounds")]
+    pub fn server(&self) -> &Endpoint {
+        &self.servers[self.index % self.servers.len()]
+    }
+
     fn connect(&mut self) -> Result<ZooKeeper, ClientError> {
-        let server = &self.servers[self.next % self.servers.len()];
-        self.next += 1;
+        let server = self.server();
         let timeout_ms = self.session_timeout_ms;
         let Some(session) = &self.credentials else {
             return ZooKeeper::connect(server, timeout_ms, self.timeout);
@@ -73,7 +86,7 @@ impl<'a> MovingSession<'a> {
         result
     }
 
-    pub(crate) fn close(&mut self) {
+    pub fn close(&mut self) {
         if let Some(zk) = self.connection.take() {
             // The run is over, so a failure does not matter.
             let _ = zk.close();

@@ -14,8 +14,9 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
 
-use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper, four_letter_word};
-use zabkeeper::proto::{Acl, CreateMode, Zxid};
+use zabkeeper::client::{ClientError, Endpoint, ZooKeeper, four_letter_word};
+use zabkeeper::ensemble::session::MovingSession;
+use zabkeeper::proto::{Acl, CreateMode};
 
 use crate::harness::cluster::{Cluster, ELECTION_TIMEOUT};
 
@@ -156,9 +157,8 @@ fn is_java_leader(server: SocketAddr) -> bool {
 struct Writer<'a> {
     shared: &'a SharedState,
     index: usize,
-    attempt: usize,
-    session: Option<SessionCredentials>,
-    last_zxid: Zxid,
+    /// The server of the present attempt.
+    server: SocketAddr,
     /// The greatest number that was sent.
     sent: u64,
     last_success: Instant,
@@ -171,9 +171,7 @@ impl<'a> Writer<'a> {
         Writer {
             shared,
             index,
-            attempt: index,
-            session: None,
-            last_zxid: Zxid(0),
+            server: shared.servers.lock().unwrap()[0],
             sent: 0,
             last_success: Instant::now(),
             notes: Vec::new(),
@@ -181,46 +179,38 @@ impl<'a> Writer<'a> {
     }
 
     fn run(mut self) {
+        let timeout = Duration::from_secs(10);
+        let mut session = MovingSession::new(&self.endpoints(), self.index, SESSION_MS, timeout);
         while !self.shared.is_over.load(Ordering::SeqCst) {
             assert!(
                 self.last_success.elapsed() < ELECTION_TIMEOUT * 2,
                 "writer {}: no server takes a write any more",
                 self.index
             );
-            match self.connect() {
-                Ok(mut client) => {
-                    let result = self.work(&mut client);
-                    self.last_zxid = self.last_zxid.max(client.last_zxid());
-                    match result {
-                        Ok(()) => {
-                            let _ = client.close();
-                            return;
-                        }
-                        Err(error) => self.note("a request", &error),
-                    }
-                }
+            session.servers = self.endpoints();
+            self.server = session.server().address().unwrap();
+            match session.call(|client| self.work(client)) {
+                Ok(()) => return session.close(),
                 Err(ClientError::SessionExpired) => {
                     self.shared.expired.fetch_add(1, Ordering::SeqCst);
-                    self.session = None;
                 }
                 Err(error) => {
-                    self.note("a connection", &error);
+                    self.note(&error);
+                    session.leave_server();
                     thread::park_timeout(Duration::from_millis(20));
                 }
             }
-            self.attempt += 1;
         }
     }
 
-    fn server(&self) -> SocketAddr {
-        let servers = self.shared.servers.lock().unwrap();
-        servers[self.attempt % servers.len()]
+    fn endpoints(&self) -> Vec<Endpoint> {
+        self.shared.servers.lock().unwrap().iter().map(|server| Endpoint::from(*server)).collect()
     }
 
-    fn note(&mut self, what: &str, error: &ClientError) {
+    fn note(&mut self, error: &ClientError) {
         if self.notes.len() < NOTES_MAX {
             let after_ms = self.last_success.elapsed().as_millis();
-            self.notes.push(format!("{after_ms}: {what} at {}: {error}", self.server()));
+            self.notes.push(format!("{after_ms}: at {}: {error}", self.server));
         }
     }
 
@@ -233,7 +223,7 @@ impl<'a> Writer<'a> {
                 "writer {} waited {} ms for a write at {}, until {} s:\n  {}",
                 self.index,
                 waited.as_millis(),
-                self.server(),
+                self.server,
                 now.as_secs_f64(),
                 self.notes.join("\n  ")
             );
@@ -241,19 +231,6 @@ impl<'a> Writer<'a> {
         self.notes.clear();
         self.shared.outage_ms.fetch_max(waited.as_millis() as u64, Ordering::SeqCst);
         self.last_success = Instant::now();
-    }
-
-    fn connect(&mut self) -> Result<ZooKeeper, ClientError> {
-        let addr = self.server();
-        let timeout = Duration::from_secs(10);
-        let client = match &self.session {
-            None => ZooKeeper::connect(addr, SESSION_MS, timeout)?,
-            Some(session) => {
-                ZooKeeper::reattach(addr, SESSION_MS, session, self.last_zxid, timeout)?
-            }
-        };
-        self.session = Some(client.credentials());
-        Ok(client)
     }
 
     /// Writes and reads until it is over, or the connection is.
@@ -292,9 +269,9 @@ impl<'a> Writer<'a> {
                 client.sync("/")?;
                 let found = number(client, other)?;
                 assert!(
-                    found >= wanted || !self.shared.is_sync_exact || is_java_leader(self.server()),
+                    found >= wanted || !self.shared.is_sync_exact || is_java_leader(self.server),
                     "stale: {found} of writer {other} after {wanted}, at {}",
-                    self.server()
+                    self.server
                 );
             }
         }

@@ -3,14 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 
 use super::session;
 use crate::compare::launch::SUPER_TOKEN;
 use crate::compare::script::{acl_text, data_text};
+use crate::ensemble::tree;
 use crate::jute::Buffer;
 use crate::proto::{Acl, Stat};
+
+const READ_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,21 +47,15 @@ pub struct Mismatch {
 }
 
 impl Dump {
-    /// Reads the tree as the super user, except the subtree at `left_out`. That is not visited, so
-    /// its nodes may vanish meanwhile.
+    /// Reads the tree as the super user, except the subtree at `left_out`, whose nodes may vanish.
     pub fn of(addr: SocketAddr, left_out: &str) -> anyhow::Result<Dump> {
         let mut session = session::open(addr, 30_000)?;
         session.auth("digest", SUPER_TOKEN.as_bytes())?;
         let mut nodes = BTreeMap::new();
-        let mut todo = vec!["/".to_owned()];
-        while let Some(path) = todo.pop() {
-            if path == left_out {
-                continue;
-            }
+        let paths = tree::paths(&mut session, "/", Instant::now() + READ_TIMEOUT)?;
+        for path in paths.into_iter().filter(|path| !Path::new(path).starts_with(left_out)) {
             let (data, stat) = session.get(&path, false).with_context(|| path.clone())?;
-            let ((acl, _), children) = (session.acl(&path)?, session.children(&path, false)?);
-            let slash = if path == "/" { "" } else { "/" };
-            todo.extend(children.iter().map(|child| format!("{path}{slash}{child}")));
+            let (acl, _) = session.acl(&path)?;
             nodes.insert(path, Node { data, stat, acl });
         }
         session.close()?;
