@@ -15,7 +15,6 @@ mod harness {
     pub mod administered;
     pub mod cluster;
     pub mod netns;
-    pub mod proxy;
     pub mod release;
     pub mod restored;
 }

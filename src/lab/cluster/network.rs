@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, list};
 use crate::ensemble::Release;
-use crate::ensemble::relay::{Route, behind_relay};
+use crate::ensemble::relay::{Flow, Route, behind_relay};
 
 /// The address of a node's quorum and election ports.
 pub(super) fn address(node: &Node) -> Ipv4Addr {
@@ -30,11 +30,11 @@ pub(super) fn member_host(cluster: &Cluster) -> &'static str {
 pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
     let mut routes = BTreeMap::new();
     for (from, to) in pairs(cluster).filter(|(from, to)| address(from) != address(to)) {
-        let is_cut = are_separated(cluster, from, to);
+        let flow = Flow::cut_if(are_separated(cluster, from, to));
         let traced = cluster.is_traced.then_some((from.id, to.id));
         for route in Route::between(address(from), address(to), [to.quorum_port, to.election_port])
         {
-            routes.insert(route.listen, Route { is_cut, traced, ..route });
+            routes.insert(route.listen, Route { flow, traced, ..route });
         }
     }
     let relayed = cluster.nodes.iter().filter(|_| cluster.relays_clients());
@@ -161,7 +161,10 @@ mod tests {
     #[test]
     fn only_routes_between_the_sides_are_cut() {
         let routes = routes(&partitioned(&three(), vec![vec![3]]).unwrap());
-        assert_eq!((routes.len(), routes.iter().filter(|route| route.is_cut).count()), (12, 8));
+        assert_eq!(
+            (routes.len(), routes.iter().filter(|route| route.flow == Flow::Cut).count()),
+            (12, 8)
+        );
         assert_eq!(routes[0].to_string(), "127.1.0.1:12 127.1.0.2:12 quorum open");
         assert_eq!(routes[3].to_string(), "127.1.0.1:23 127.1.0.3:23 election cut");
         assert!(routes.iter().all(|route| Route::parse(&route.to_string()) == Some(*route)));

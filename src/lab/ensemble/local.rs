@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use super::implementation::{Implementation, QUICK_START};
 use super::member::Member;
 use super::peer::Peers;
-use super::relay::{ClientFault, RelayThread, Route, behind_relay, write_hosts};
+use super::relay::{ClientFault, Flow, RelayThread, Route, behind_relay, write_hosts};
 use super::roles::{self, ASK_TIMEOUT, Srvr};
 use crate::client::{Endpoint, Security};
 use crate::common::net::reserved_port::Port;
@@ -248,12 +248,12 @@ impl Ensemble {
         let mut routes = Vec::new();
         for to in running() {
             for from in running().filter(|from| from.id != to.id) {
-                let is_cut = self.is_cut(from.id, to.id);
+                let flow = Flow::cut_if(self.is_cut(from.id, to.id));
                 let traced = self.relaying.is_traced.then_some((from.id, to.id));
                 let ports = [to.quorum_port, to.election_port];
                 let both =
                     Route::between(address(network, from.id), address(network, to.id), ports);
-                routes.extend(both.map(|route| Route { is_cut, traced, ..route }));
+                routes.extend(both.map(|route| Route { flow, traced, ..route }));
             }
         }
         routes

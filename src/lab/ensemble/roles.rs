@@ -28,7 +28,10 @@ pub struct Srvr {
 
 impl Srvr {
     pub fn of(server: impl ToEndpoint, timeout: Duration) -> Srvr {
-        let text = four_letter_word(server, "srvr", timeout).unwrap_or_default();
+        Srvr::parse(four_letter_word(server, "srvr", timeout).unwrap_or_default())
+    }
+
+    pub fn parse(text: String) -> Srvr {
         let mode = srvr_field(&text, "Mode").map(str::to_owned);
         let zxid = srvr_field(&text, "Zxid").and_then(|it| Zxid::from_hex(it.strip_prefix("0x")?));
         Srvr { mode, zxid, text }

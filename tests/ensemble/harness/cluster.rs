@@ -4,21 +4,23 @@
 //! themselves in four letter words or in their logs, never for time to pass. What is dropped is
 //! killed; so is everything when the test process ends, however that happens.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::ExitStatus;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::common::net::reserved_port::Port;
-use zabkeeper::ensemble::{Member, Peer, Peers};
+use zabkeeper::ensemble::relay::{Flow, RelayThread, Route, RouteKind, write_hosts};
+use zabkeeper::ensemble::{Member, Peer, Peers, Srvr};
 use zabkeeper::proto::Zxid;
 
 use crate::harness::netns::{Host, Hosts};
-use crate::harness::proxy::{Link, LinkState};
 use crate::harness::release::Release;
 use crate::support::server::{Target, four_letter_word, java_home};
 use crate::support::small_disk::SmallDisk;
@@ -151,12 +153,17 @@ impl ClusterSetup {
 pub struct Cluster {
     setup: ClusterSetup,
     nodes: Vec<Node>,
-    /// From, to, and the links of the quorum and of the election port.
-    links: Vec<(usize, usize, [Link; 2])>,
-    /// The ports of the servers and the links.
+    links: Option<Mutex<Links>>,
     ports: Vec<Port>,
     hosts: Option<Hosts>,
     dir: TempDir,
+}
+
+/// The relay between the servers.
+struct Links {
+    relay: RelayThread,
+    /// By the caller, the target, and whether it is the quorum port.
+    routes: BTreeMap<(usize, usize, bool), Route>,
 }
 
 /// A server of an ensemble.
@@ -220,12 +227,15 @@ impl Cluster {
                 }
             })
             .collect();
-        let (mut setup, links) = (setup.clone(), Vec::new());
+        let mut setup = setup.clone();
         if setup.has_observer_masters {
             setup.conf.push(format!("observerMasterPort={}", claim(&mut ports)));
         }
-        let mut cluster = Cluster { setup, nodes, links, ports, hosts, dir };
-        cluster.connect();
+        let mut cluster = Cluster { setup, nodes, links: None, ports, hosts, dir };
+        cluster.write_files();
+        if cluster.setup.has_links {
+            cluster.link();
+        }
         cluster
     }
 
@@ -243,35 +253,25 @@ impl Cluster {
         (lowest..=leader).rev().for_each(|id| self.spawn(id));
     }
 
-    /// Makes the links and writes the configurations.
-    fn connect(&mut self) {
-        let mut addresses = Vec::new();
-        if self.setup.has_links {
-            let pairs: Vec<(usize, usize)> = self
-                .ids()
-                .flat_map(|from| self.ids().map(move |to| (from, to)))
-                .filter(|(from, to)| from != to)
-                .collect();
-            addresses = pairs
-                .iter()
-                .map(|pair| (*pair, [(); 2].map(|()| claim(&mut self.ports))))
-                .collect();
-            let port = |from, to| {
-                let found =
-                    addresses.iter().find(|(pair, _): &&((usize, usize), _)| *pair == (from, to));
-                found.unwrap().1
-            };
-            for (from, to) in pairs {
-                let [quorum, election] = port(from, to);
-                let target = &self.nodes[to - 1];
-                let call_back = port(to, from)[1];
-                let links = [
-                    Link::new(quorum, target.quorum_port, None),
-                    Link::new(election, target.election_port, Some(call_back)),
-                ];
-                self.links.push((from, to, links));
+    fn link(&mut self) {
+        let mut routes = BTreeMap::new();
+        for from in &self.nodes {
+            write_hosts(&from.member.dir, from.link_address()).unwrap();
+            for to in self.nodes.iter().filter(|to| to.id != from.id) {
+                let ports = [to.quorum_port, to.election_port];
+                for route in Route::between(from.link_address(), to.link_address(), ports) {
+                    // With this kind both ports wait a moment for a server that is starting.
+                    let key = (from.id, to.id, route.kind == RouteKind::Quorum);
+                    routes.insert(key, Route { kind: RouteKind::Quorum, ..route });
+                }
             }
         }
+        self.setup.properties.push("jdk.net.hosts.file=hosts".to_owned());
+        self.links = Some(Mutex::new(Links { relay: RelayThread::start().unwrap(), routes }));
+        self.heal();
+    }
+
+    fn write_files(&self) {
         for node in &self.nodes {
             let is_unpadded = self.setup.has_large_values && node.target == Target::Java;
             let padding_kib = if is_unpadded { 0 } else { 64 };
@@ -291,10 +291,6 @@ impl Cluster {
                 text.push_str(&format!("{line}\n"));
             }
             let ensemble = Peers::of(self.nodes.iter().map(|other| {
-                let [quorum_port, election_port] = addresses
-                    .iter()
-                    .find(|(pair, _)| *pair == (node.id, other.id))
-                    .map_or([other.quorum_port, other.election_port], |(_, ports)| *ports);
                 let mut ips = self.setup.addresses.clone();
                 if ips.is_empty() && self.setup.has_observer_masters {
                     ips.push(Ipv4Addr::new(127, 0, 0, other.id as u8).into());
@@ -302,8 +298,11 @@ impl Cluster {
                 if ips.is_empty() {
                     ips.push(other.host.as_ref().map_or(LOCAL, |host| host.peer_ip).into());
                 }
-                let hosts = ips.iter().map(IpAddr::to_string).collect();
-                let Node { id, is_observer, .. } = *other;
+                let mut hosts = Vec::from_iter(ips.iter().map(IpAddr::to_string));
+                if self.setup.has_links {
+                    hosts = vec!["localhost".to_owned()];
+                }
+                let Node { id, is_observer, quorum_port, election_port, .. } = *other;
                 Peer {
                     id: id as u16,
                     hosts,
@@ -447,14 +446,13 @@ impl Cluster {
 
     /// Cuts all links between servers of different groups, and opens those within one.
     pub fn partition(&self, groups: &[&[usize]]) {
-        self.set_links(LinkState::Cut, groups);
+        self.separate(Flow::Closed, groups);
     }
 
     /// Cuts the links between one server and these others, until [`heal`](Self::heal).
     pub fn cut_off(&self, id: usize, others: &[usize]) {
-        let is_between = |one: &usize, other| *one == id && others.contains(other);
-        let links = self.links.iter().filter(|(a, b, _)| is_between(a, b) || is_between(b, a));
-        links.flat_map(|(_, _, links)| links).for_each(|link| link.set(LinkState::Cut));
+        let is_from = |one, other| one == id && others.contains(&other);
+        self.set_links(|a, b, _| (is_from(a, b) || is_from(b, a)).then_some(Flow::Closed));
     }
 
     /// Like [`partition`](Self::partition), but connections stay open: bytes just do not arrive.
@@ -462,30 +460,35 @@ impl Cluster {
         if let Some(hosts) = &self.hosts {
             return hosts.separate(groups);
         }
-        self.set_links(LinkState::Frozen, groups);
+        self.separate(Flow::Frozen, groups);
     }
 
     /// Nobody's connection to the quorum port of another server lasts, while `is_cut`.
     pub fn cut_quorum_ports(&self, is_cut: bool) {
-        let state = if is_cut { LinkState::Cut } else { LinkState::Open };
-        self.links.iter().for_each(|(_, _, [quorum, _])| quorum.set(state));
+        let flow = if is_cut { Flow::Closed } else { Flow::Open };
+        self.set_links(|_, _, is_quorum| is_quorum.then_some(flow));
     }
 
     /// The same for the links of one server, until [`heal`](Self::heal). It still takes part in elections.
     pub fn cut_quorum_ports_of(&self, id: usize) {
-        let links = self.links.iter().filter(|(from, to, _)| [*from, *to].contains(&id));
-        links.for_each(|(_, _, [quorum, _])| quorum.set(LinkState::Cut));
+        self.set_links(|a, b, is_quorum| {
+            (is_quorum && [a, b].contains(&id)).then_some(Flow::Closed)
+        });
     }
 
-    fn set_links(&self, between: LinkState, groups: &[&[usize]]) {
-        assert!(self.setup.has_links, "an ensemble with links");
-        let group = |id| groups.iter().position(|group| group.contains(id));
-        for (from, to, links) in &self.links {
-            let is_open = group(from) == group(to);
-            for link in links {
-                link.set(if is_open { LinkState::Open } else { between });
-            }
+    fn separate(&self, between: Flow, groups: &[&[usize]]) {
+        let group = |id| groups.iter().position(|group| group.contains(&id));
+        self.set_links(|a, b, _| Some(if group(a) == group(b) { Flow::Open } else { between }));
+    }
+
+    /// Changes the links for whose key there is a `flow`.
+    fn set_links(&self, flow: impl Fn(usize, usize, bool) -> Option<Flow>) {
+        let mut links = self.links.as_ref().expect("an ensemble with links").lock().unwrap();
+        let Links { relay, routes } = &mut *links;
+        for (&(from, to, is_quorum), route) in routes.iter_mut() {
+            route.flow = flow(from, to, is_quorum).unwrap_or(route.flow);
         }
+        relay.set_routes(routes.values().copied().collect()).unwrap();
     }
 
     /// The disk of a server of an ensemble that has some.
@@ -499,15 +502,11 @@ impl Cluster {
         if let Some(hosts) = &self.hosts {
             return hosts.deafen(from, to);
         }
-        assert!(self.setup.has_links, "an ensemble with links");
-        for (near, far, links) in &self.links {
-            let state = match (*near, *far) {
-                pair if pair == (from, to) => LinkState::FrozenThere,
-                pair if pair == (to, from) => LinkState::FrozenBack,
-                _ => continue,
-            };
-            links.iter().for_each(|link| link.set(state));
-        }
+        self.set_links(|caller, target, _| match (caller, target) {
+            pair if pair == (from, to) => Some(Flow::FrozenThere),
+            pair if pair == (to, from) => Some(Flow::FrozenBack),
+            _ => None,
+        });
     }
 
     /// The networks of an ensemble that has some.
@@ -520,8 +519,8 @@ impl Cluster {
         if let Some(hosts) = &self.hosts {
             hosts.heal();
         }
-        for (_, _, links) in &self.links {
-            links.iter().for_each(|link| link.set(LinkState::Open));
+        if self.links.is_some() {
+            self.set_links(|_, _, _| Some(Flow::Open));
         }
     }
 
@@ -582,6 +581,11 @@ impl Node {
     pub fn addr(&self) -> SocketAddr {
         let ip = self.host.as_ref().map_or(LOCAL, |host| host.client_ip);
         SocketAddr::from((ip, self.client_port))
+    }
+
+    /// Its address for other servers, in an ensemble with links.
+    pub fn link_address(&self) -> Ipv4Addr {
+        Ipv4Addr::new(127, 2, 0, self.id as u8)
     }
 
     /// All its ports.
@@ -744,21 +748,18 @@ impl Node {
         four_letter_word(self.addr(), word).ok()
     }
 
-    fn srvr(&self, key: &str) -> Option<String> {
-        let answer = self.word("srvr")?;
-        let line = answer.lines().find_map(|line| line.strip_prefix(key))?;
-        Some(line.trim().to_owned())
+    fn srvr(&self) -> Srvr {
+        Srvr::parse(self.word("srvr").unwrap_or_default())
     }
 
     /// `leader`, `follower`, `observer`, `read-only`; nothing while it does not serve.
     pub fn mode(&self) -> Option<String> {
-        self.srvr("Mode:")
+        self.srvr().mode
     }
 
     /// The last transaction applied.
     pub fn zxid(&self) -> Option<Zxid> {
-        let text = self.srvr("Zxid:")?;
-        i64::from_str_radix(text.trim_start_matches("0x"), 16).ok().map(Zxid)
+        self.srvr().zxid
     }
 
     /// A value of `mntr`, named without `zk_`.

@@ -7,7 +7,6 @@ pub mod fake_learner;
 pub mod fake_voter;
 pub mod load;
 pub mod netns;
-pub mod proxy;
 pub mod release;
 pub mod replacement;
 pub mod restored;

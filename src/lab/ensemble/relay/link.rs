@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use rustix::event::{PollFd, PollFlags};
 
 use super::conversation::Conversation;
-use super::route::{Route, RouteKind};
+use super::route::{Flow, Route, RouteKind};
 use super::sessions::Sessions;
 use crate::proto::SessionId;
 use crate::trace::{Content, Message, Port, Stream};
@@ -104,18 +104,25 @@ impl Link {
         Some(self.target.local_addr().ok()?.port())
     }
 
-    pub(super) fn interests(&self, sessions: &Sessions) -> impl Iterator<Item = PollFd<'_>> {
+    pub(super) fn interests(
+        &self,
+        flow: Flow,
+        sessions: &Sessions,
+    ) -> impl Iterator<Item = PollFd<'_>> {
         let interests = if sessions.is_cut(self.session()) {
             [self.there.wants_bytes().then(|| PollFd::new(&self.caller, PollFlags::IN)), None]
         } else {
-            let there = self.there.interest(&self.caller, &self.target);
-            [there, self.back.interest(&self.target, &self.caller)]
+            let [there, back] = self.waits(flow);
+            [
+                self.there.interest(&self.caller, &self.target).filter(|_| !there),
+                self.back.interest(&self.target, &self.caller).filter(|_| !back),
+            ]
         };
         interests.into_iter().flatten()
     }
 
     /// Moves what can move without waiting. Returns whether the link is still in use.
-    pub(super) fn forward(&mut self, traffic: &mut Traffic<'_, '_>) -> bool {
+    pub(super) fn forward(&mut self, flow: Flow, traffic: &mut Traffic<'_, '_>) -> bool {
         self.there.read(&self.caller, traffic);
         // A member's page probes the ports of the others, which would fill the trace.
         if self.there.has_ended && self.there.tracer.take_if(|it| it.stream.is_unused()).is_some() {
@@ -130,9 +137,23 @@ impl Link {
         self.clear_replies(traffic.sessions);
         // A reply may have released further requests.
         self.clear_requests(traffic.sessions);
-        self.there.write(&self.target, traffic.sink);
-        self.back.write(&self.caller, traffic.sink);
-        !(self.there.is_closed && self.back.is_closed)
+        let [there, back] = self.waits(flow);
+        if !there {
+            self.there.write(&self.target, traffic.sink);
+        }
+        if !back {
+            self.back.write(&self.caller, traffic.sink);
+        }
+        let closed = [self.there.is_closed, self.back.is_closed];
+        if flow == Flow::Open { closed.contains(&false) } else { !closed.contains(&true) }
+    }
+
+    /// Whether bytes have to wait on the way there, and on the way back.
+    fn waits(&self, flow: Flow) -> [bool; 2] {
+        [
+            matches!(flow, Flow::Frozen | Flow::FrozenThere) && self.there.cleared > 0,
+            matches!(flow, Flow::Frozen | Flow::FrozenBack) && self.back.cleared > 0,
+        ]
     }
 
     fn clear_requests(&mut self, sessions: &mut Sessions) {

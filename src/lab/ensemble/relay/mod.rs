@@ -7,9 +7,6 @@
 //! and forwards to 127.1.0.2. So the relay knows both ends of a connection without reading it, which
 //! keeps TLS and SASL intact.
 //!
-//! A cut route behaves like a network that drops packets. New connections get no answer. On open
-//! ones nothing arrives, not even their end, until the route is open again.
-//!
 //! The relay looks at the bytes of members only on a traced route, and passes them on whatever they
 //! are. Those of clients it follows as a `conversation`, for the faults of `sessions`. It takes its
 //! `orders` from another thread or process.
@@ -36,10 +33,11 @@ use crate::trace::Stream;
 use link::{CHUNK_BYTES, Link, Sink, Traffic};
 pub use orders::ClientFault;
 pub(crate) use orders::{Control, Refusal};
-pub use route::{Route, RouteKind, behind_relay, write_hosts};
+pub use route::{Flow, Route, RouteKind, behind_relay, write_hosts};
 use sessions::Sessions;
 pub(crate) use sessions::session_ids;
-pub(crate) use thread::{MESSAGES_MAX, RelayThread};
+pub(crate) use thread::MESSAGES_MAX;
+pub use thread::RelayThread;
 
 /// The longest time for which [`Relay::serve`] waits.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -81,7 +79,7 @@ impl Relay {
         for &route in routes {
             let listener = self.listeners.remove(&route.listen);
             let listener = listener.map_or_else(|| Listener::bind(route), Ok);
-            let listener = listener.and_then(|listener| listener.with_cut(route.is_cut));
+            let listener = listener.and_then(|listener| listener.with_flow(route.flow));
             let listener = listener.with_context(|| route.listen)?;
             self.listeners.insert(route.listen, listener.with_trace(route.traced));
         }
@@ -92,7 +90,8 @@ impl Relay {
     pub(crate) fn serve(&mut self, control: BorrowedFd<'_>, sink: &mut Sink<'_>) -> Result<bool> {
         self.listeners.values_mut().for_each(Listener::connect_waiting);
         let mut listeners = self.listeners.values();
-        let is_connecting = listeners.any(|it| !it.route.is_cut && !it.waiting.is_empty());
+        let is_connecting =
+            listeners.any(|it| it.route.flow == Flow::Open && !it.waiting.is_empty());
         let until = Instant::now() + if is_connecting { RETRY_INTERVAL } else { POLL_INTERVAL };
         while let Some(left) = until.checked_duration_since(Instant::now()) {
             let timeout = if self.has_news { Duration::ZERO } else { left };
@@ -109,11 +108,12 @@ impl Relay {
     fn poll(&self, control: BorrowedFd<'_>, timeout: Duration) -> Result<(Ready, bool)> {
         let mut sockets = Vec::new();
         let mut owners = Vec::new();
-        for (listen, listener) in self.listeners.iter().filter(|(_, it)| !it.route.is_cut) {
+        for (listen, listener) in self.listeners.iter().filter(|(_, it)| it.route.flow != Flow::Cut)
+        {
             sockets.push(PollFd::new(&listener.socket, PollFlags::IN));
             owners.push((*listen, None));
             for (index, link) in listener.links.iter().enumerate() {
-                sockets.extend(link.interests(&self.sessions));
+                sockets.extend(link.interests(listener.route.flow, &self.sessions));
                 owners.resize(sockets.len(), (*listen, Some(index)));
             }
         }
@@ -130,11 +130,14 @@ impl Relay {
     fn forward(&mut self, ready: &Ready, sink: &mut Sink<'_>) -> io::Result<()> {
         let has_news = std::mem::take(&mut self.has_news);
         let mut traffic = Traffic { chunk: &mut self.chunk, sessions: &mut self.sessions, sink };
-        for (listen, listener) in self.listeners.iter_mut().filter(|(_, it)| !it.route.is_cut) {
+        for (listen, listener) in
+            self.listeners.iter_mut().filter(|(_, it)| it.route.flow != Flow::Cut)
+        {
+            let flow = listener.route.flow;
             let mut indexes = 0..;
             listener.links.retain_mut(|link| {
                 let is_due = ready.contains(&(*listen, indexes.next())) || has_news;
-                !is_due || link.forward(&mut traffic)
+                !is_due || link.forward(flow, &mut traffic)
             });
             if ready.contains(&(*listen, None)) {
                 listener.accept()?;
@@ -156,8 +159,8 @@ impl Relay {
 struct Listener {
     route: Route,
     socket: TcpListener,
-    /// Callers whose target has not answered yet, each with its deadline.
-    waiting: Vec<(TcpStream, Instant)>,
+    /// Callers whose target has not answered yet, each with the time of the first attempt.
+    waiting: Vec<(TcpStream, Option<Instant>)>,
     links: Vec<Link>,
     /// Our own connections in the accept queue of `socket`.
     fillers: Vec<TcpStream>,
@@ -167,17 +170,20 @@ impl Listener {
     fn bind(route: Route) -> io::Result<Listener> {
         let socket = TcpListener::bind(route.listen)?;
         socket.set_nonblocking(true)?;
-        let route = Route { is_cut: false, ..route };
+        let route = Route { flow: Flow::Open, ..route };
         Ok(Listener { route, socket, waiting: Vec::new(), links: Vec::new(), fillers: Vec::new() })
     }
 
-    fn with_cut(mut self, is_cut: bool) -> io::Result<Listener> {
-        match (self.route.is_cut, is_cut) {
+    fn with_flow(mut self, flow: Flow) -> io::Result<Listener> {
+        match (self.route.flow == Flow::Cut, flow == Flow::Cut) {
             (false, true) => self.fill_queue()?,
             (true, false) => SockRef::from(&self.socket).listen(OPEN_BACKLOG)?,
             _ => {}
         }
-        self.route.is_cut = is_cut;
+        if flow == Flow::Closed {
+            self.links.clear();
+        }
+        self.route.flow = flow;
         Ok(self)
     }
 
@@ -208,9 +214,7 @@ impl Listener {
                     self.fillers.remove(index);
                     return Ok(());
                 }
-                let is_quorum = self.route.kind == RouteKind::Quorum;
-                let timeout = if is_quorum { QUORUM_CONNECT_TIMEOUT } else { Duration::ZERO };
-                self.waiting.push((caller, Instant::now() + timeout));
+                self.waiting.push((caller, None));
                 self.connect_waiting();
                 Ok(())
             }
@@ -222,14 +226,17 @@ impl Listener {
     }
 
     fn connect_waiting(&mut self) {
-        if self.route.is_cut {
-            return;
+        if self.route.flow != Flow::Open {
+            return self.waiting.retain(|_| self.route.flow != Flow::Closed);
         }
-        for (caller, deadline) in std::mem::take(&mut self.waiting) {
+        let is_quorum = self.route.kind == RouteKind::Quorum;
+        let timeout = if is_quorum { QUORUM_CONNECT_TIMEOUT } else { Duration::ZERO };
+        for (caller, since) in std::mem::take(&mut self.waiting) {
+            let since = since.unwrap_or_else(Instant::now);
             // On loopback the kernel answers at once, unless the target's backlog is full.
             match TcpStream::connect_timeout(&self.route.target.into(), POLL_INTERVAL) {
                 Ok(target) => self.links.extend(Link::new(caller, target, &self.route)),
-                Err(_) if Instant::now() < deadline => self.waiting.push((caller, deadline)),
+                Err(_) if since.elapsed() < timeout => self.waiting.push((caller, Some(since))),
                 Err(_) => {}
             }
         }

@@ -13,7 +13,7 @@ pub struct Route {
     pub listen: SocketAddrV4,
     pub target: SocketAddrV4,
     pub kind: RouteKind,
-    pub is_cut: bool,
+    pub flow: Flow,
     /// The caller and the target, if the relay decodes their messages.
     pub traced: Option<(u16, u16)>,
 }
@@ -25,6 +25,37 @@ pub enum RouteKind {
     Quorum,
     Election,
     Client,
+}
+
+/// What becomes of the bytes on a route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Flow {
+    Open,
+    /// As on a network that drops packets. New connections get no answer. On open ones nothing arrives,
+    /// not even their end, until the route is open again.
+    Cut,
+    /// Connections end, new ones too.
+    Closed,
+    /// As at a proxy that hangs. It accepts connections, and their end passes, but bytes wait.
+    Frozen,
+    /// The same only for the caller's bytes, and only for the target's.
+    FrozenThere,
+    FrozenBack,
+}
+
+const FLOWS: [(Flow, &str); 6] = [
+    (Flow::Open, "open"),
+    (Flow::Cut, "cut"),
+    (Flow::Closed, "closed"),
+    (Flow::Frozen, "frozen"),
+    (Flow::FrozenThere, "frozen-there"),
+    (Flow::FrozenBack, "frozen-back"),
+];
+
+impl Flow {
+    pub fn cut_if(is_cut: bool) -> Flow {
+        if is_cut { Flow::Cut } else { Flow::Open }
+    }
 }
 
 const KINDS: [(RouteKind, &str); 3] = [
@@ -47,7 +78,7 @@ impl Route {
 
     fn open(from: Ipv4Addr, to: Ipv4Addr, port: u16, kind: RouteKind) -> Route {
         let listen = SocketAddrV4::new(from, port);
-        Route { listen, target: SocketAddrV4::new(to, port), kind, is_cut: false, traced: None }
+        Route { listen, target: SocketAddrV4::new(to, port), kind, flow: Flow::Open, traced: None }
     }
 
     pub fn parse(line: &str) -> Option<Route> {
@@ -55,8 +86,8 @@ impl Route {
         Some(Route {
             listen: cells.next()?.parse().ok()?,
             target: cells.next()?.parse().ok()?,
-            kind: cells.next().and_then(|cell| KINDS.iter().find(|(_, name)| *name == cell))?.0,
-            is_cut: cells.next()? == "cut",
+            kind: named(&KINDS, cells.next()?)?,
+            flow: named(&FLOWS, cells.next()?)?,
             traced: match cells.next() {
                 Some(from) => Some((from.parse().ok()?, cells.next()?.parse().ok()?)),
                 None => None,
@@ -67,9 +98,8 @@ impl Route {
 
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = KINDS.iter().find(|(kind, _)| *kind == self.kind).ok_or(fmt::Error)?.1;
-        let state = if self.is_cut { "cut" } else { "open" };
-        write!(f, "{} {} {kind} {state}", self.listen, self.target)?;
+        let kind = name_of(&KINDS, self.kind);
+        write!(f, "{} {} {kind} {}", self.listen, self.target, name_of(&FLOWS, self.flow))?;
         self.traced.map_or(Ok(()), |(from, to)| write!(f, " {from} {to}"))
     }
 }
@@ -92,4 +122,12 @@ pub fn write_hosts(dir: &Path, address: Ipv4Addr) -> Result<PathBuf> {
     let path = dir.join("hosts");
     fs::write(&path, text).with_context(|| path.display().to_string())?;
     Ok(path)
+}
+
+fn named<T: Copy>(table: &[(T, &str)], name: &str) -> Option<T> {
+    table.iter().find(|row| row.1 == name).map(|row| row.0)
+}
+
+fn name_of<T: PartialEq>(table: &[(T, &'static str)], value: T) -> &'static str {
+    table.iter().find(|row| row.0 == value).map_or("", |row| row.1)
 }

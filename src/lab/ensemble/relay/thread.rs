@@ -17,7 +17,7 @@ use crate::trace::Message;
 pub(crate) const MESSAGES_MAX: usize = 100_000;
 
 /// Dropping it closes all its connections.
-pub(crate) struct RelayThread {
+pub struct RelayThread {
     pub(crate) control: Control,
     /// The messages that nobody has taken yet.
     pub(crate) messages: Arc<Mutex<Vec<Message>>>,
@@ -28,7 +28,7 @@ pub(crate) struct RelayThread {
 }
 
 impl RelayThread {
-    pub(crate) fn start() -> Result<RelayThread> {
+    pub fn start() -> Result<RelayThread> {
         let messages = Arc::new(Mutex::new(Vec::new()));
         let count = Arc::new(AtomicUsize::new(0));
         let (control, orders) = UnixStream::pair()?;
@@ -51,7 +51,7 @@ impl RelayThread {
     }
 
     /// Returns when these routes count.
-    pub(crate) fn set_routes(&mut self, routes: Vec<Route>) -> Result<()> {
+    pub fn set_routes(&mut self, routes: Vec<Route>) -> Result<()> {
         if routes != self.applied {
             self.control.set_routes(&routes)?;
             self.applied = routes;
