@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -136,4 +137,20 @@ fn with_one_option_a_client_sees_what_it_sees_of_java() {
         drop(child.stdin.take());
         assert_ends_without_a_trace(child, &dir);
     }
+}
+
+#[test]
+fn with_that_option_a_session_does_not_outlast_a_pause_although_its_ping_waits() {
+    let (mut child, line, dir) = start(&["-Dzookeeper.mimicJava=true"]);
+    let servers = line["servers"].as_str().unwrap();
+    let mut zk = ZooKeeper::connect(servers, 2000, TIMEOUT).unwrap();
+    kill_process(Pid::from_child(&child), Signal::STOP).unwrap();
+    std::thread::sleep(Duration::from_secs(3));
+    let _ = zk.raw().send_ping(); // On a slow machine the session has expired before.
+    kill_process(Pid::from_child(&child), Signal::CONT).unwrap();
+    wait_until(TIMEOUT, || zk.ping().err()).expect("the end of its connection");
+    let again = ZooKeeper::reattach(servers, 2000, &zk.credentials(), Zxid(0), TIMEOUT);
+    assert!(matches!(again, Err(ClientError::SessionExpired)));
+    drop(child.stdin.take());
+    assert_ends_without_a_trace(child, &dir);
 }

@@ -264,6 +264,10 @@ impl SessionExpirer for LeaderExpirer {
         self.leader.failover.is_some()
     }
 
+    fn expires_after_stalls(&self) -> bool {
+        self.server.expires_after_stalls() && !self.listens_after_stalls()
+    }
+
     fn grace_ms(&self, session: &Session) -> i64 {
         self.leader.failover.as_ref().map_or(0, |it| it.grace_ms(session))
     }

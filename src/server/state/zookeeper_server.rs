@@ -468,7 +468,11 @@ impl SessionExpirer for ZooKeeperServer {
     }
 
     fn listens_after_stalls(&self) -> bool {
-        !self.config.connections.mimics_java
+        !self.expires_after_stalls()
+    }
+
+    fn expires_after_stalls(&self) -> bool {
+        self.config.connections.mimics_java
     }
 }
 

@@ -43,6 +43,12 @@ pub trait SessionExpirer: Send + Sync {
         true
     }
 
+    /// Whether a stall ends each session whose timeout it outlasts, even if its client is heard before the
+    /// tracker wakes. In Java the tracker wins that race.
+    fn expires_after_stalls(&self) -> bool {
+        false
+    }
+
     /// How long the session outlives its timeout, as things stand. Called under the tracker's lock.
     fn grace_ms(&self, _session: &Session) -> i64 {
         0
@@ -77,6 +83,8 @@ struct State {
     by_id: HashMap<SessionId, Arc<Session>>,
     queue: ExpiryQueue<SessionId>,
     stalls: StallDetector,
+    /// What the expirer has last said.
+    expires_after_stalls: bool,
 }
 
 impl SessionTrackerImpl {
@@ -110,6 +118,7 @@ impl SessionTrackerImpl {
             by_id: HashMap::new(),
             queue: ExpiryQueue::new(settings.tick_time_ms, now_ms),
             stalls: StallDetector::new(settings.tick_time_ms),
+            expires_after_stalls: false,
         };
         let first_id = initialize_next_session_id(settings.server_id, now_ms);
         let tracker = SessionTrackerImpl {
@@ -197,10 +206,14 @@ impl SessionTrackerImpl {
     /// Marks the due sessions as closing and passes them to `expirer`. Returns the time until the
     /// next call has work, in ms. If that call comes much later, nothing expires for a while.
     pub fn expire_due(&self, expirer: &dyn SessionExpirer) -> i64 {
+        let expires_after_stalls = expirer.expires_after_stalls();
+        let mut fatal_ms = None;
         loop {
             let now_ms = (self.clock)();
             let (may_expire, listens) = (expirer.may_expire(), expirer.listens_after_stalls());
             let mut state = self.state.lock();
+            state.expires_after_stalls = expires_after_stalls;
+            fatal_ms = fatal_ms.max(state.fatal_stall_ms(now_ms));
             let stall_ms = state.stalls.on_check(now_ms).filter(|_| listens);
             let deaf_ms = (listens && !may_expire).then_some(MAY_NOT_EXPIRE_WAIT_MS);
             if let Some(stall_ms) = stall_ms.or(deaf_ms) {
@@ -219,7 +232,7 @@ impl SessionTrackerImpl {
                 }
                 return wait_ms;
             }
-            let expired = state.poll(now_ms, expirer);
+            let expired = state.poll(now_ms, fatal_ms, expirer);
             drop(state);
             for session in &expired {
                 self.metrics.stale_sessions_expired.increment();
@@ -271,6 +284,9 @@ impl SessionTracker for SessionTrackerImpl {
             trace!("Touch of unknown or closing session {id} with timeout {timeout_ms}");
             return false;
         };
+        if state.fatal_stall_ms(now_ms) > Some(session.timeout_ms().into()) {
+            return false;
+        }
         session.set_timeout_ms(timeout_ms);
         state.put_off(&session, timeout_ms, now_ms);
         true
@@ -358,9 +374,22 @@ impl State {
         self.by_id.get(&id).map_or(ElapsedMs(i64::MIN), |session| session.deadline_ms())
     }
 
-    fn poll(&mut self, now_ms: ElapsedMs, expirer: &dyn SessionExpirer) -> Vec<Arc<Session>> {
+    /// For how long the tracker has stood still, if that ends sessions.
+    fn fatal_stall_ms(&self, now_ms: ElapsedMs) -> Option<i64> {
+        self.stalls.late_ms(now_ms).filter(|_| self.expires_after_stalls)
+    }
+
+    fn poll(
+        &mut self,
+        now_ms: ElapsedMs,
+        stall_ms: Option<i64>,
+        expirer: &dyn SessionExpirer,
+    ) -> Vec<Arc<Session>> {
         let State { by_id, queue, .. } = self;
-        let end_ms = |session: &Arc<Session>| session.deadline_ms() + expirer.grace_ms(session);
+        let end_ms = |session: &Arc<Session>| match stall_ms > Some(session.timeout_ms().into()) {
+            true => ElapsedMs(i64::MIN),
+            false => session.deadline_ms() + expirer.grace_ms(session),
+        };
         let deadline_ms = |id| by_id.get(&id).map_or(ElapsedMs(i64::MIN), end_ms);
         let expired = queue.poll(now_ms, deadline_ms);
         let sessions: Vec<_> = expired.iter().filter_map(|id| by_id.get(id)).cloned().collect();

@@ -31,6 +31,11 @@ impl StallDetector {
         (late_ms >= STALL_MS_MIN.max(self.tick_ms / 2)).then_some(late_ms)
     }
 
+    /// By how much a check that began now would be late.
+    pub(super) fn late_ms(&self, now_ms: ElapsedMs) -> Option<i64> {
+        Some(now_ms - self.next_check_ms?)
+    }
+
     /// Notes that no client was heard for the last `stall_ms`. A further stall only interrupts the
     /// listening, or repeated ones would keep a dead client's session for ever.
     pub(super) fn note_stall(&mut self, now_ms: ElapsedMs, stall_ms: i64) {
