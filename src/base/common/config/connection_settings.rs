@@ -29,7 +29,7 @@ options! {
         /// for tests of applications: behave as Java where an improvement would change their outcome,
         /// and make java the default of failover. Not for production, and not in Java
         mimics_java: bool = false => "mimicJava";
-        /// serve read-only clients while LOOKING
+        /// serve read-only clients while LOOKING; their sessions need localSessionsEnabled
         readonlymode_enabled: bool = false => "readonlymode.enabled" = "readonlymode.enabled",
             for "ensemble", by only_true;
     }
