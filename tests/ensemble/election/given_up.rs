@@ -96,7 +96,7 @@ fn a_member_remembers_what_it_has_served_over_a_stop() {
 }
 
 #[test]
-fn a_member_keeps_its_files_if_the_others_have_begun_anew_in_the_same_epoch() {
+fn a_member_keeps_its_files_if_the_others_have_begun_again_in_the_same_epoch() {
     // The new history is shorter, longer, and too long for a DIFF.
     for count in [1, 30, 600] {
         let mut cluster = start([Z; 3]).unwrap();

@@ -44,7 +44,7 @@ impl OwnData {
         !self.top_level.is_empty() && !self.top_level.0.iter().any(is_kept)
     }
 
-    /// Whether the leader has other znodes from the same zxids, so that its ensemble has begun anew.
+    /// Whether the leader has other znodes from the same zxids, so that its ensemble has begun again.
     pub(crate) fn is_foreign_to(&self, leaders: &TopLevel) -> bool {
         self.is_missing_in(leaders) && leaders.0.first().is_some_and(|(zxid, _)| *zxid <= self.last)
     }

@@ -80,7 +80,7 @@ impl Learner<'_> {
             Some(text)
         } else if self.own_data.is_foreign_to(&TopLevel::of(&self.db.tree())) {
             Some(format!(
-                "transactions up to {last}, because its ensemble has begun anew without them"
+                "transactions up to {last}, because its ensemble has begun again without them"
             ))
         } else if self.peer.divergence().gives_up_tree {
             Some(format!(
