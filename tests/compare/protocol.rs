@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value as Json;
 use zabkeeper::compare::protocol::{Mode, Recording, Verdict, compare, zab};
 use zabkeeper::compare::story::{Programs, Shipped, Side, claim_ensemble, play};
-use zabkeeper::trace::{Message, Port, Value, is_field};
+use zabkeeper::trace::{Message, Port, Value, fields_of};
 
 use crate::servers::{java_of_the_port, zabkeeper};
 
@@ -132,10 +132,9 @@ fn field<'a>(message: &'a mut Message, name: &str) -> &'a mut Value {
 #[test]
 fn each_changed_dropped_repeated_or_overtaken_packet_is_found() {
     let mut good = recording("writes");
-    for (name, _) in
-        good.steps.iter().flat_map(|step| &step.messages).flat_map(|it| &it.content.fields)
-    {
-        assert!(is_field(name), "a story cannot name the field {name}");
+    for content in good.steps.iter().flat_map(|step| &step.messages).map(|it| &it.content) {
+        let known = fields_of(content.kind);
+        assert!(content.fields.iter().all(|field| known.contains(&field.0)), "{content:?}");
     }
     for step in &mut good.steps {
         step.messages.retain(|it| it.port == Port::Quorum && !it.content.is_periodic());

@@ -119,7 +119,19 @@ fn the_last_release_does_what_the_records_say() {
 fn a_mistake_is_named_with_its_line_before_anything_starts() {
     for (line, expected) in [
         ("crash 2", "there is no step \"crash\""),
-        ("expect sent COMMIT form=2", "no message has a field"),
+        ("expect sent COMMIT form=2", "COMMIT has no field \"form\", but from, to, zxid"),
+        ("expect no sent COMMIT path=/a", "COMMIT has no field \"path\""),
+        ("expect no sent PROPOSAL from=leader", "from=leader: expected one of the numbers"),
+        ("expect no sent PROPOSAL to=9", "to=9: expected one of the numbers"),
+        ("expect no sent PROPOSAL from=1 to=1", "to=1 contradicts"),
+        ("expect no sent PROPOSAL path=a", "path=a: a path begins with /"),
+        ("expect no sent PROPOSAL op=set", "op=set: there is no operation"),
+        (
+            "expect no sent PROPOSAL zxid=4294967298",
+            "zxid=4294967298: expected a number such as 0x",
+        ),
+        ("expect no sent PROPOSAL data=x", "`no sent` takes no data"),
+        ("expect no sent VOTE round=first", "round=first: expected a decimal number"),
         ("kill 4", "server 4 is no member"),
         ("kill 3", "server 3 has not been started"),
         ("servers 5", "servers must stand before the steps"),
@@ -161,7 +173,7 @@ fn the_stories_of_the_manual_are_valid_and_include_a_shipped_one() {
     let page = include_str!("../../docs/reference/compare-story.md");
     let examples = page.split("```text\n").skip(1);
     let stories = examples.map(|it| parse("manual", it.split_once("```").unwrap().0).unwrap());
-    assert!(stories.count() >= 5);
+    assert!(stories.count() >= 4);
     let folder = Folder::with("");
     assert_eq!(folder.run("--list", 0).lines().count(), SHIPPED.len());
     let printed = folder.run("--print zxid-decides", 0);

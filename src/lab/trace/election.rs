@@ -6,7 +6,8 @@ use super::fields::{read, read_present, read_rest};
 use super::message::{Content, Value};
 use crate::jute::{Input, JuteError};
 
-const STATES: [&str; 4] = ["LOOKING", "FOLLOWING", "LEADING", "OBSERVING"];
+/// The values of a vote's field `state`.
+pub const STATES: [&str; 4] = ["LOOKING", "FOLLOWING", "LEADING", "OBSERVING"];
 /// The oldest form of a notification.
 const VOTE_BYTES_MIN: i32 = 28;
 /// `QuorumCnxManager.PACKETMAXSIZE`.

@@ -14,7 +14,8 @@ mod quorum;
 mod snapshot;
 mod stream;
 
+pub use election::STATES;
 pub use line::Line;
 pub use message::{Content, Field, Message, Port, Value};
-pub use quorum::{is_field, kinds};
+pub use quorum::{fields_of, kinds};
 pub use stream::Stream;

@@ -77,13 +77,29 @@ pub fn kinds() -> impl Iterator<Item = &'static str> {
     ["HELLO", "VOTE", "SNAPSHOT", "CLOSE"].into_iter().chain(TYPES.iter().map(|known| known.1))
 }
 
-/// Whether one of those types has a field with this name.
-pub fn is_field(name: &str) -> bool {
-    const BEYOND_THE_TABLE: &str = "\
-        address authinfo bytes candidate config data error extension members number op path \
-        record round sessions signature state time txn_zxid undecoded valid znodes zxid";
-    let of_table = TYPES.iter().flat_map(|known| known.2).map(|field| field.0);
-    of_table.chain(BEYOND_THE_TABLE.split(' ')).any(|known| known == name)
+/// The fields that a message of one of those types may have.
+pub fn fields_of(kind: &str) -> Vec<&'static str> {
+    let beyond_the_table = match kind {
+        "HELLO" => "sid version address",
+        "VOTE" => "state candidate zxid round epoch version config undecoded",
+        "SNAPSHOT" => "sessions znodes bytes signature",
+        "REQUEST" => "op path record",
+        "PROPOSAL" | "INFORM" | "INFORMANDACTIVATE" => {
+            "op path error session cxid txn_zxid time timeout_ms record digest_version digest"
+        }
+        "REVALIDATE" => "valid timeout_ms",
+        "NEWLEADER" => "config",
+        "FOLLOWERINFO" | "OBSERVERINFO" => "extension",
+        "KeptSessions" | "PING" => "sessions",
+        "Heartbeat" | "TryPorts" => "members",
+        _ => "",
+    };
+    let mut names = Vec::from_iter(beyond_the_table.split_whitespace());
+    if let Some((.., layout)) = TYPES.iter().find(|known| known.1 == kind) {
+        names.insert(0, "zxid");
+        names.extend(layout.iter().map(|field| field.0).chain(["data", "undecoded", "authinfo"]));
+    }
+    names
 }
 
 /// A packet. Data that do not fit its type are no error, because the next packet can still be found.

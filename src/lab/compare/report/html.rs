@@ -155,7 +155,7 @@ fn unexplained(report: &Report) -> String {
     let (failed, found): (Vec<&Difference>, Vec<&Difference>) = listed.partition(|one| one.failed);
     let mut out = String::new();
     if !failed.is_empty() {
-        out += "<h2 id=\"failed\">Failed on both sides</h2>\n";
+        out += "<h2 id=\"failed\">Failed steps</h2>\n";
         out.extend(failed.iter().map(|one| one_difference(report, one, true)));
     }
     out += "<h2 id=\"differences\">Unexplained differences</h2>\n";

@@ -55,7 +55,7 @@ pub struct Row {
     pub took_ms: u64,
     /// The number of packets that were checked against Zab.
     pub zab_checks: u64,
-    /// The number of a story's steps that have failed on both sides.
+    /// The number of a story's steps that have failed on both sides, or by a deadline.
     pub failed: u64,
     /// What was not compared: each a kind, with its details in brackets.
     pub not_compared: Vec<String>,
@@ -70,7 +70,7 @@ pub struct StoryStep {
     pub step: String,
     pub left: String,
     pub right: String,
-    /// `same`, `timing`, `different`, `failed` on both sides, or `skipped`.
+    /// `same`, `timing`, `different`, `failed`, or `skipped`.
     pub verdict: String,
     /// Whether the messages that begin with this step differ.
     pub messages_differ: bool,
@@ -96,7 +96,7 @@ pub struct Difference {
     pub sequence: Vec<String>,
     /// A command line that repeats it.
     pub replay: String,
-    /// Whether it is no difference, but a step that has failed on both sides.
+    /// Whether it is no difference, but a step that has failed on both sides, or by a deadline.
     pub failed: bool,
 }
 
@@ -171,7 +171,7 @@ impl Report {
         self.rows.iter().map(|row| row.different).sum()
     }
 
-    /// The number of steps that have failed on both sides.
+    /// The number of steps that have failed on both sides, or by a deadline.
     fn failed(&self) -> u64 {
         self.rows.iter().map(|row| row.failed).sum()
     }

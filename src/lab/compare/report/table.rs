@@ -57,10 +57,12 @@ pub fn table(report: &Report) -> String {
 
 /// The verdict in one line: what has failed, what differs, and what was not compared.
 pub(super) fn verdict(report: &Report) -> String {
+    let first =
+        report.differences.iter().find(|it| it.failed).map_or("", |it| it.operation.as_str());
     let failed = match report.failed() {
         0 => String::new(),
-        1 => "1 step has failed on both sides. ".to_owned(),
-        count => format!("{count} steps have failed on both sides. "),
+        1 => format!("1 step has failed ({first}). "),
+        count => format!("{count} steps have failed (first {first}). "),
     };
     let left_out = match not_compared(report).as_slice() {
         [] => String::new(),

@@ -36,6 +36,8 @@ pub(super) struct Client {
     pub has_expired: bool,
     /// Of its present or last session.
     pub session_id: Option<SessionId>,
+    /// The lines with a `lose-reply` since which no write has lost its reply.
+    pub awaited_losses: Vec<usize>,
     is_named: bool,
     timeout: Duration,
     connection: Option<Connection>,
@@ -51,6 +53,8 @@ struct Session {
     passwd: [u8; 16],
     /// Whether it is resumed after the end of a connection.
     is_lasting: bool,
+    /// Whether it has ever asked for a watch.
+    has_watched: bool,
     last_xid: i32,
     last_zxid: Zxid,
     logins: Vec<Request>,
@@ -65,6 +69,7 @@ impl Client {
             is_cut: false,
             has_expired: false,
             session_id: None,
+            awaited_losses: Vec::new(),
             is_named,
             timeout,
             connection: None,
@@ -110,6 +115,7 @@ impl Client {
             id: zk.session_id(),
             passwd: zk.credentials().passwd,
             is_lasting: self.is_named,
+            has_watched: false,
             last_xid: 0,
             last_zxid: Zxid(0),
             logins: Vec::new(),
@@ -203,7 +209,11 @@ impl Client {
 
     pub(super) fn receive(&mut self, call: &Call, xid: Option<i32>) -> Result<String> {
         let sent = self.connection.as_ref().zip(xid).ok_or(ClientError::Closed);
+        let is_sent_write = sent.is_ok() && call.request.is_write();
         let reply = sent.and_then(|(connection, xid)| connection.receive(xid));
+        if is_sent_write && reply.is_err() {
+            self.awaited_losses.pop();
+        }
         // An event before the reply has used up an earlier watch, and not that of this request.
         self.take_events();
         if let Some((reply, session)) = reply.as_ref().ok().zip(self.session.as_mut()) {
@@ -222,6 +232,16 @@ impl Client {
     pub(super) fn read_events(&mut self) -> Result<()> {
         let pinged = self.lend(ZooKeeper::ping);
         self.answer(pinged.map(|()| String::new())).map(drop)
+    }
+
+    /// Why no server could have sent it the event of a watch.
+    pub(super) fn why_no_events(&self) -> Option<&'static str> {
+        match &self.session {
+            Some(session) if session.has_watched => {
+                self.server().is_none().then_some("has no connection")
+            }
+            _ => Some("has no session that has set a watch"),
+        }
     }
 
     /// The events since the last call.
@@ -299,6 +319,7 @@ impl Session {
         if let Some((kind, path)) = watch_of(request) {
             self.watches.register(Registration { kind, path: path.clone() }, reply.code());
             self.is_lasting = true;
+            self.has_watched = true;
         }
     }
 }

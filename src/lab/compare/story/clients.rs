@@ -176,6 +176,7 @@ impl Clients {
         &mut self,
         fault: ClientFault,
         name: &str,
+        line: usize,
         servers: &Servers<'_>,
     ) -> Result<()> {
         let client = self.get(name);
@@ -193,9 +194,14 @@ impl Clients {
                 client.disconnect();
             }
             ClientFault::Heal => client.is_cut = false,
-            ClientFault::LoseReply => {}
+            ClientFault::LoseReply => client.awaited_losses.push(line),
         }
         Ok(())
+    }
+
+    /// The lines with a `lose-reply` that has had no effect.
+    pub(super) fn lines_of_unlost_replies(&self) -> Vec<usize> {
+        self.all.values().flat_map(|client| client.awaited_losses.clone()).collect()
     }
 
     /// After the relay has ended all faults.

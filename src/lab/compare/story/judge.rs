@@ -20,7 +20,7 @@ pub enum StepVerdict {
     /// The left side differs from itself there.
     Timing,
     Different,
-    /// On both sides, so the story is wrong about both.
+    /// On both sides, or by a deadline. Neither shows that the servers differ.
     Failed,
     /// Neither side has shown anything.
     NotCompared,
@@ -42,7 +42,8 @@ impl<'a> Comparison<'a> {
             first.left.outcome.0.iter().zip(&first.right.outcome.0).enumerate()
         {
             let mut again = repeats.iter().filter_map(|runs| runs.left.outcome.0.get(index));
-            let verdict = if left.has_failed && right.has_failed {
+            let verdict = if (left.has_failed && right.has_failed) || left.is_late || right.is_late
+            {
                 StepVerdict::Failed
             } else if left.has_failed || right.has_failed {
                 StepVerdict::Different
@@ -82,15 +83,24 @@ impl<'a> Comparison<'a> {
         let last = self.steps.last().map(|it| it.1).filter(|it| !it.step.starts_with(TREE_STEP));
         let unread = with(StepVerdict::NotCompared).filter_map(Observation::unread_tree);
         let dropping = self.steps.iter().map(|it| it.1).filter(|it| it.has_dropped_connection);
+        let unsent = self.steps.iter().map(|it| it.1).filter(|it| it.is_unsent);
+        let lacks_messages =
+            self.first.left.recording.is_none() || self.first.right.recording.is_none();
+        let timed = self.messages.iter().filter(|pair| pair.verdict() == Verdict::Timing).count();
         let kinds = [
             (
                 "the later steps and the trees",
                 Vec::from_iter(last.map(|it| format!("after {}", place(it)))),
             ),
-            ("trees", unread.map(|id| format!("server {id}")).collect()),
+            ("the trees of servers that take no writes", unread.map(str::to_owned).collect()),
+            ("requests that were not sent", unsent.map(place).collect()),
             ("answers that depend on timing", with(StepVerdict::Timing).map(place).collect()),
             ("whether connections outlive a change of roles", dropping.map(place).collect()),
-            ("messages", self.messages_not_compared().into_iter().collect()),
+            ("all messages", Vec::from_iter(lacks_messages.then(|| "not recorded".into()))),
+            (
+                "single messages that depend on timing",
+                Vec::from_iter((timed > 0).then(|| timed.to_string())),
+            ),
         ];
         let present = kinds.into_iter().filter(|(_, details)| !details.is_empty());
         let text = |(kind, mut details): (&str, Vec<String>)| {
@@ -98,14 +108,6 @@ impl<'a> Comparison<'a> {
             format!("{kind} ({})", details.join(", "))
         };
         present.map(text).collect()
-    }
-
-    fn messages_not_compared(&self) -> Option<String> {
-        if self.first.left.recording.is_none() || self.first.right.recording.is_none() {
-            return Some("all".into());
-        }
-        let count = self.messages.iter().filter(|pair| pair.verdict() == Verdict::Timing).count();
-        (count > 0).then(|| format!("{count} that depend on timing"))
     }
 }
 

@@ -13,6 +13,7 @@ mod judge;
 mod model;
 mod outcome;
 mod parse;
+mod pattern;
 mod player;
 mod request;
 mod rest;

@@ -3,11 +3,11 @@
 use std::fmt;
 
 use super::event::EventPattern;
+use super::pattern::Pattern;
 use super::request::ClientCommand;
 use super::setting::Setting;
 use crate::compare::script;
 use crate::ensemble::ClientFault;
-use crate::trace::Message;
 
 /// What happens to an ensemble.
 #[derive(Debug, Clone, Default)]
@@ -110,13 +110,6 @@ pub(super) enum Condition {
     /// The servers no longer have the session of this client.
     Expired(String),
     Not(Box<Condition>),
-}
-
-/// A type of message, with some of its fields.
-#[derive(Debug, Clone)]
-pub(super) struct Pattern {
-    pub kind: &'static str,
-    pub fields: Vec<(String, String)>,
 }
 
 /// What a server does.
@@ -234,17 +227,6 @@ impl Action {
 impl Condition {
     pub(super) fn is_of_answer(&self) -> bool {
         matches!(self, Condition::Answer(_) | Condition::Contains(_))
-    }
-}
-
-impl Pattern {
-    pub(super) fn matches(&self, message: &Message) -> bool {
-        let has = |(name, wanted): &(String, String)| match name.as_str() {
-            "from" => message.from.to_string() == *wanted,
-            "to" => message.to.to_string() == *wanted,
-            _ => message.content.get(name).is_some_and(|value| value.to_string() == *wanted),
-        };
-        message.content.kind == self.kind && self.fields.iter().all(has)
     }
 }
 

@@ -15,6 +15,11 @@ pub(super) const NOT_READ: &str = "not read: ";
 /// Far more than a story gives within its limit of messages. A line may take 200 bytes in memory.
 const LINES_MAX: usize = 500_000;
 
+/// A step has missed its deadline.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct Late(pub String);
+
 /// One run of a story on one side.
 #[derive(Debug, Clone)]
 pub struct Run {
@@ -42,6 +47,10 @@ pub struct Observation {
     pub has_failed: bool,
     /// Whether the story has dropped a connection that the server might have kept.
     pub has_dropped_connection: bool,
+    /// Whether its request could not be sent.
+    pub is_unsent: bool,
+    /// Whether it has failed by its deadline, which a slow machine can cause.
+    pub is_late: bool,
 }
 
 impl Observation {

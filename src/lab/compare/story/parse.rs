@@ -7,14 +7,14 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 
 use super::event::EventPattern;
-use super::model::{Action, Condition, ID_MAX, Pattern, Program, State, Step, Story, Target, Who};
+use super::model::{Action, Condition, ID_MAX, Program, State, Step, Story, Target, Who};
+use super::pattern::{Pattern, code_names};
 use super::request::ClientCommand;
 use super::setting::Setting;
 use crate::common::text::duration::{HOUR, MILLISECOND, parse_in};
 use crate::compare::script;
 use crate::ensemble::ClientFault;
 use crate::ensemble::relay::MESSAGES_MAX;
-use crate::trace;
 
 const STEPS_MAX: usize = 1000;
 const LINE_BYTES_MAX: usize = 4096;
@@ -44,6 +44,10 @@ const USAGES: [&str; 22] = [
     "expect [no] CONDITION",
     "wait [CONDITION]",
 ];
+/// What answers have beside error codes, and beside the story's own words.
+const ANSWER_WORDS: &str = "Created null in part voter observer world anyone ip digest cdrwa zookeeper \
+                            dataVersion cversion aclVersion dataLength numChildren closed event \
+                            connected gone xid zxid";
 const CONNECT_USAGE: &str = "expected cli NAME connect [IDS] [-timeout MS]";
 
 /// A mistake in a story.
@@ -328,7 +332,41 @@ impl Parser {
             !may_be_late || self.is_at_rest(),
             "the step before this one has &, and may not be over: add a `wait`"
         );
-        Ok(if negated.is_some() { Condition::Not(Box::new(condition)) } else { condition })
+        if negated.is_none() {
+            return Ok(condition);
+        }
+        self.check_deniable(&condition)?;
+        Ok(Condition::Not(Box::new(condition)))
+    }
+
+    /// A misspelt condition never holds, so its opposite would check nothing.
+    fn check_deniable(&self, condition: &Condition) -> Result<()> {
+        match condition {
+            Condition::Sent(pattern) => match pattern.unchecked_field() {
+                Some(name) => bail!("`no sent` takes no {name}, whose value cannot be checked"),
+                None => Ok(()),
+            },
+            Condition::Answer(text) | Condition::Contains(text) => {
+                let last = self.story.steps.iter().rfind(|step| step.action.has_answer());
+                let is_free = last.is_some_and(|it| matches!(it.action, Action::Shell(..)));
+                let words = text.split(|c: char| !c.is_alphabetic());
+                match words.filter(|_| !is_free).find(|word| !self.may_be_in_answer(word)) {
+                    Some(word) => bail!(
+                        "no answer can have {word:?}: no earlier line has it, and the codes are {}",
+                        code_names().join(", ")
+                    ),
+                    None => Ok(()),
+                }
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn may_be_in_answer(&self, word: &str) -> bool {
+        let mut earlier = self.story.steps.iter().filter(|step| step.action.has_answer());
+        code_names().contains(&word)
+            || ANSWER_WORDS.split_whitespace().any(|it| it == word)
+            || earlier.any(|step| step.text.contains(word))
     }
 
     fn size(&mut self, verb: &str, count: &str) -> Result<()> {
@@ -456,7 +494,10 @@ impl Parser {
         Ok(match (kind.as_str(), words) {
             ("answer", _) => Condition::Answer(words.join(" ")),
             ("contains", [_, ..]) => Condition::Contains(words.join(" ")),
-            ("sent", [kind, fields @ ..]) => Condition::Sent(pattern(kind, fields)?),
+            ("sent", [kind, fields @ ..]) => {
+                let servers = Vec::from_iter(self.members.union(&self.started).copied());
+                Condition::Sent(Pattern::parse(kind, fields, &servers)?)
+            }
             ("event", [who, rest @ ..]) => {
                 let who = if is_name(who) {
                     Who::Named(self.name(who)?)
@@ -603,23 +644,4 @@ fn flag(program: Option<Program>) -> &'static str {
         Some(Program::Reference) => " --java",
         Some(Program::Own) => " --ours",
     }
-}
-
-fn pattern(kind: &str, fields: &[&str]) -> Result<Pattern> {
-    let known = trace::kinds().find(|known| known.eq_ignore_ascii_case(kind));
-    let kind = known.with_context(|| {
-        format!("there is no message {kind:?}, but {}", Vec::from_iter(trace::kinds()).join(", "))
-    })?;
-    let field = |word: &&str| {
-        let (name, value) =
-            word.split_once('=').with_context(|| format!("expected FIELD=VALUE, not {word:?}"))?;
-        let name = name.to_ascii_lowercase();
-        ensure!(
-            matches!(&*name, "from" | "to") || trace::is_field(&name),
-            "no message has a field {name:?}; the usual ones are from, to, zxid, op, path, error, \
-             state, candidate, round and epoch"
-        );
-        Ok((name, value.to_owned()))
-    };
-    Ok(Pattern { kind, fields: fields.iter().map(field).collect::<Result<_>>()? })
 }

@@ -8,8 +8,9 @@ use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
 
 use super::clients::{Clients, InFlight, Unconnected};
-use super::model::{Action, Condition, Pattern, State, Step, Story, TREE_STEP, Target, Who};
-use super::outcome::{NOT_READ, Observation, Outcome, Run};
+use super::model::{Action, Condition, State, Step, Story, TREE_STEP, Target, Who};
+use super::outcome::{Late, NOT_READ, Observation, Outcome, Run};
+use super::pattern::Pattern;
 use super::request::ClientCommand;
 use super::rest::{Traffic, View};
 use super::scripts::Scripts;
@@ -105,6 +106,8 @@ impl Player<'_> {
             }
             if let Err(error) = &result {
                 self.seen.fail(&format!("{error:#}"));
+                self.seen.is_late = error.is::<Late>()
+                    || matches!(error.downcast_ref::<ClientError>(), Some(ClientError::Timeout));
                 self.current.is_uncompared = true;
                 self.record(&View::default());
             }
@@ -112,6 +115,12 @@ impl Player<'_> {
             if result.is_err() {
                 return outcome;
             }
+        }
+        let unused = self.clients.lines_of_unlost_replies();
+        for seen in
+            outcome.0.iter_mut().filter(|it| it.line.is_some_and(|line| unused.contains(&line)))
+        {
+            seen.fail("no reply was lost: no later write of this client has succeeded");
         }
         outcome.0.extend(self.trees());
         outcome
@@ -205,7 +214,9 @@ impl Player<'_> {
                 self.prepare_connect(name, servers, *timeout_ms)?;
                 self.cli(name, &ClientCommand::Connect, step, is_checked)
             }
-            Action::Fault(fault, name) => self.clients.cause(*fault, name, &self.servers),
+            Action::Fault(fault, name) => {
+                self.clients.cause(*fault, name, step.line, &self.servers)
+            }
             Action::BeginWrites(target) => self.begin_writes(target, step.line),
             Action::EndWrites => self.end_writes(),
             Action::Script(target, line) => {
@@ -363,6 +374,7 @@ impl Player<'_> {
 
     /// Such a step is equal on any two servers. It is a mistake, unless the story expects its answer.
     fn note_unsent(&mut self, why: &str, is_checked: bool) {
+        self.seen.is_unsent = true;
         match is_checked {
             true => self.seen.note(&format!("(nothing was sent: {why})")),
             false => self.seen.fail(&format!("nothing was sent: {why}")),
@@ -424,6 +436,16 @@ impl Player<'_> {
     }
 
     fn expect(&mut self, condition: &Condition) -> Result<()> {
+        if let Condition::Not(denied) = condition
+            && let Condition::Event(who, pattern) = &**denied
+            && !pattern.is_of_connection()
+        {
+            let name = self.client(who)?;
+            if let Some(why) = self.clients.get(&name).why_no_events() {
+                self.seen.fail(&format!("this checks nothing: {name} {why}"));
+                return Ok(());
+            }
+        }
         match self.check(condition)? {
             (true, _) => self.seen.note("holds"),
             (false, fact) => self.seen.fail(&fact),
@@ -573,8 +595,9 @@ impl Player<'_> {
             // The servers are asked one after the other, so a single view may never have been true.
             let is_steady = view.to_string() == earlier.to_string();
             let is_known = player.side.network.is_some() || traffic.is_endless;
-            let is_at_rest = is_steady && view.is_at_rest(is_known.then_some(traffic));
-            Ok((!is_at_rest).then(|| format!("the servers are not at rest: {view}")))
+            let awaited = view.awaited(is_known.then_some(traffic));
+            let awaited = awaited.or_else(|| (!is_steady).then(|| "that the roles stay".into()));
+            Ok(awaited.map(|it| format!("the story still awaits {it}; the servers are {view}")))
         })?;
         Ok(view)
     }
@@ -584,7 +607,7 @@ impl Player<'_> {
         while let Some(why) = unmet(self)? {
             self.servers.ensemble.check_room()?;
             if Instant::now() > deadline {
-                bail!("after {} s, {why}", self.side.timeout.as_secs());
+                bail!(Late(format!("after {} s, {why}", self.side.timeout.as_secs())));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -659,9 +682,10 @@ impl Player<'_> {
     }
 }
 
-/// Whether a condition looks at the answer of the first of these steps.
+/// Whether a condition says what the answer of the first of these steps is. A denial does not.
 fn is_answer_checked(steps: &[Step]) -> bool {
     let later = steps.iter().skip(1).map(|step| &step.action);
-    let mut conditions = later.take_while(|it| !it.has_answer()).filter_map(Action::condition);
-    conditions.any(Condition::is_of_answer)
+    later.take_while(|it| !it.has_answer()).any(
+        |action| matches!(action, Action::Expect(it) | Action::Wait(Some(it)) if it.is_of_answer()),
+    )
 }

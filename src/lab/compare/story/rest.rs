@@ -84,18 +84,18 @@ impl View {
                 || (voters.len() == 2 && self.ids(State::serves) == voters))
     }
 
-    /// Whether each side of the partition has a leader with idle learners, or else has no quorum and
-    /// knows it. Without a relay there is no `traffic`, and the zxids decide.
-    pub(super) fn is_at_rest(&self, traffic: Option<Traffic<'_>>) -> bool {
+    /// What is still awaited. Nothing if each side of the partition has a leader with idle learners, or
+    /// else has no quorum and knows it. Without a relay there is no `traffic`, and the zxids decide.
+    pub(super) fn awaited(&self, traffic: Option<Traffic<'_>>) -> Option<String> {
         let sides = BTreeSet::from_iter(self.0.values().map(|member| member.side));
-        sides.into_iter().all(|side| {
+        sides.into_iter().find_map(|side| {
             let mut group = self.clone();
             group.0.retain(|_, member| member.side == side && member.state.is_active());
-            group.is_group_at_rest(traffic)
+            group.awaited_in_group(traffic)
         })
     }
 
-    fn is_group_at_rest(&self, traffic: Option<Traffic<'_>>) -> bool {
+    fn awaited_in_group(&self, traffic: Option<Traffic<'_>>) -> Option<String> {
         let has_quorum = |member: &MemberView| {
             let reached = self.0.keys().filter(|id| !member.cut_from.contains(id));
             let ids = Vec::from_iter(reached.map(|id| ServerId((*id).into())));
@@ -112,31 +112,21 @@ impl View {
                 member.quorum.as_ref().is_some_and(|it| it.voting_members().keys().any(is_absent))
             });
             let waits = |it: &MemberView| it.has_no_leader() && (lacks_voter || !has_quorum(it));
-            return self.0.values().all(|it| it.state == State::Standalone || waits(it))
-                && traffic.is_none_or(|it| it.is_endless || self.has_exchanged_votes(it));
+            if !self.0.values().all(|it| it.state == State::Standalone || waits(it)) {
+                return Some(
+                    "a leader, or that servers without a quorum give up their roles".into(),
+                );
+            }
+            let has_votes = traffic.is_none_or(|it| it.is_endless || self.has_exchanged_votes(it));
+            return (!has_votes).then(|| "that the servers exchange their votes".into());
         };
-        let mut others = self.0.iter().filter(|(id, _)| *id != leader);
-        has_quorum(of_leader)
-            && others.all(|(id, member)| match (member.state, traffic) {
-                (State::Standalone, _) => true,
-                _ if member.cut_from.contains(leader) => member.has_no_leader(),
-                (State::Follower | State::Observer, Some(traffic)) if traffic.is_endless => true,
-                (State::Follower | State::Observer, Some(traffic)) => {
-                    is_idle(traffic.since_rest, *leader, *id)
-                        && is_idle(traffic.since_step, *leader, *id)
-                        // Java answers pings while its commits wait for another thread.
-                        && member.zxid.min(of_leader.zxid) >= last_commit(traffic.since_rest, *id)
-                }
-                // Until the first transaction of an epoch, a leader shows a zxid that its learners lack.
-                (State::Follower | State::Observer, None) => {
-                    member.zxid == of_leader.zxid
-                        || of_leader.zxid.is_some_and(|it| it.counter() == 0)
-                }
-                (State::Looking | State::ReadOnly, Some(traffic)) => {
-                    stays_out(traffic.since_step, *id)
-                }
-                _ => false,
-            })
+        if !has_quorum(of_leader) {
+            return Some(format!("that server {leader} gives up without its quorum"));
+        }
+        self.0.iter().filter(|(id, _)| *id != leader).find_map(|(id, member)| {
+            let awaited = member.awaited_as_learner(*id, (*leader, of_leader), traffic)?;
+            Some(format!("that server {id} {awaited}"))
+        })
     }
 
     /// Whether the voters that have begun to look know each other's votes.
@@ -159,6 +149,43 @@ impl View {
 }
 
 impl MemberView {
+    /// What the server `id` still has to do beside this leader.
+    fn awaited_as_learner(
+        &self,
+        id: u16,
+        (leader, of_leader): (u16, &MemberView),
+        traffic: Option<Traffic<'_>>,
+    ) -> Option<&'static str> {
+        let unless = |is_done: bool, what: &'static str| (!is_done).then_some(what);
+        match (self.state, traffic) {
+            (State::Standalone, _) => None,
+            _ if self.cut_from.contains(&leader) => {
+                unless(self.has_no_leader(), "gives up its leader")
+            }
+            (State::Follower | State::Observer, Some(traffic)) if traffic.is_endless => None,
+            (State::Follower | State::Observer, Some(traffic)) => {
+                let has_answered = is_idle(traffic.since_rest, leader, id)
+                    && is_idle(traffic.since_step, leader, id);
+                // Java answers pings while its commits wait for another thread.
+                let has_applied =
+                    self.zxid.min(of_leader.zxid) >= last_commit(traffic.since_rest, id);
+                unless(has_answered, "acknowledges all proposals, and then answers two pings")
+                    .or(unless(has_applied, "and its leader apply the last commit"))
+            }
+            // Until the first transaction of an epoch, a leader shows a zxid that its learners lack.
+            (State::Follower | State::Observer, None) => unless(
+                self.zxid == of_leader.zxid || of_leader.zxid.is_some_and(|it| it.counter() == 0),
+                "reaches its leader's zxid",
+            ),
+            (State::Looking | State::ReadOnly, Some(traffic))
+                if stays_out(traffic.since_step, id) =>
+            {
+                None
+            }
+            _ => Some("joins its leader"),
+        }
+    }
+
     /// Whether it sends its votes to this server.
     fn asks(&self, id: u16) -> bool {
         !self.cut_from.contains(&id)

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, ensure};
 use parking_lot::MutexGuard;
 
 use super::model::{Action, ID_MAX, Program, State, Story};
+use super::outcome::Late;
 use super::rest::{MemberView, View};
 use super::setting::{SUPER_KEY, Setting};
 use crate::client::four_letter_word;
@@ -245,8 +246,7 @@ impl<'a> Servers<'a> {
             member.await_end(timeout);
             ensure!(
                 !member.is_running(),
-                "a server still runs {} s after SIGTERM",
-                timeout.as_secs()
+                Late(format!("a server still runs {} s after SIGTERM", timeout.as_secs()))
             );
         }
         Ok(())

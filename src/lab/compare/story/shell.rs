@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
+use super::outcome::Late;
 use super::servers::data_dirs;
 use crate::ensemble::Node;
 use crate::ensemble::process::Process;
@@ -49,8 +50,7 @@ pub(super) fn run(
         }
         ensure!(
             Instant::now() < deadline,
-            "the command has not ended within {} s",
-            timeout.as_secs()
+            Late(format!("the command has not ended within {} s", timeout.as_secs()))
         );
         std::thread::sleep(POLL_INTERVAL);
     };
