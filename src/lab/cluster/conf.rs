@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, Role};
 use super::network::{client_address, member_host};
+use crate::common::config::options::{self, OPTIONS};
 use crate::common::text::properties::{self, escape_value};
 use crate::ensemble::Peer;
 
@@ -32,6 +33,34 @@ pub(super) fn parse_extra(lines: &[String], has_tls: bool) -> Result<Settings> {
         return Err(refused(format!("--conf {key}: {why}")));
     }
     Ok(extra)
+}
+
+/// The lines of `--conf` with each key in its right letter case, and a warning for each key that was
+/// not, or is unknown. A server tells of those only in its log.
+pub(super) fn with_known_keys(lines: &[String]) -> (Vec<String>, Vec<String>) {
+    let mut corrected = Vec::new();
+    let mut warnings = Vec::new();
+    for line in lines.iter().flat_map(|lines| lines.lines()) {
+        let key = parse(line.as_bytes()).ok().and_then(|settings| settings.into_keys().next());
+        let mut line = line.to_owned();
+        if let Some(key) = key.filter(|key| options::find(key).is_none()) {
+            match known_key(&key).filter(|_| line.contains(&key)) {
+                Some(known) => {
+                    warnings.push(format!("--conf {key} is taken as {known}"));
+                    line = line.replacen(&key, known, 1);
+                }
+                None => warnings.push(format!("--conf {key}: zabkeeper has no such setting")),
+            }
+        }
+        corrected.push(line);
+    }
+    (corrected, warnings)
+}
+
+/// The server's key that differs from this one only by letter case.
+fn known_key(key: &str) -> Option<&'static str> {
+    let mut keys = OPTIONS.iter().map(|option| option.key);
+    keys.find(|known| known.eq_ignore_ascii_case(key) && options::find(known).is_some())
 }
 
 /// The lines of `--conf` without those that the cluster sets itself for its `count` nodes, and a

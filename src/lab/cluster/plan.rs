@@ -29,7 +29,9 @@ pub(super) fn new_cluster(
 ) -> Result<NewCluster> {
     let voters = shape.voters.unwrap_or(3);
     let count = voters + shape.observers.unwrap_or(0);
-    let (lines, mut warnings) = conf::without_own_keys(&shape.conf, count);
+    let (lines, mut warnings) = conf::with_known_keys(&shape.conf);
+    let (lines, about_own_keys) = conf::without_own_keys(&lines, count);
+    warnings.extend(about_own_keys);
     let extra = conf::parse_extra(&lines, shape.tls)?;
     if shape.tick.is_some() && extra.contains_key("tickTime") {
         warnings.push("--tick has no effect: --conf sets tickTime".to_owned());

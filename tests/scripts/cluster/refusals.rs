@@ -109,6 +109,21 @@ fn what_has_no_effect_gets_a_warning() {
 }
 
 #[test]
+fn a_key_counts_in_any_letter_case_and_an_unknown_one_is_named() {
+    let cluster = Cluster::new();
+    let start = "start -n 1 --conf TICKTIME=123 --conf clientport=1 --conf tikTime=5";
+    let output = cluster.expect(&format!("{start} {WAIT}"), 0);
+    for warning in
+        ["TICKTIME is taken as tickTime", "clientPort has no", "tikTime: zabkeeper has no"]
+    {
+        assert!(output.contains(warning), "{output}");
+    }
+    let conf = fs::read_to_string(cluster.dir().join("1/zoo.cfg")).unwrap();
+    let ticks = conf.lines().filter(|line| line.starts_with("tickTime="));
+    assert_eq!(Vec::from_iter(ticks), ["tickTime=123"]);
+}
+
+#[test]
 fn other_files_and_processes_are_left_alone() {
     let cluster = Cluster::new();
     fs::create_dir_all(cluster.dir().join("1")).unwrap();
