@@ -6,10 +6,10 @@ use super::directory::Directory;
 use super::error::{Result, refused};
 use super::model::Cluster;
 use super::probe::{ANSWER_TIMEOUT, Probe};
-use super::{relay_control, relay_process};
+use super::{plan, probe, relay_control, relay_process};
 use crate::client::four_letter_word;
 use crate::ensemble::ClientFault;
-use crate::ensemble::relay::{Control, session_ids};
+use crate::ensemble::relay::{Closers, Control, session_ids};
 use crate::status::connections::Connection;
 
 pub(super) fn cause(dir: &Directory, fault: ClientFault, session: &str) -> Result {
@@ -22,7 +22,9 @@ pub(super) fn cause(dir: &Directory, fault: ClientFault, session: &str) -> Resul
     }
     let probe = Probe::new(dir, &cluster)?;
     if !cluster.has_tls {
-        return Ok(connect(dir)?.cause(fault, session, &probe.security)?);
+        let ports = || ports_with_quorum(dir, &cluster);
+        let closers = Closers { security: &probe.security, ports: &ports };
+        return Ok(connect(dir)?.cause(fault, session, &closers)?);
     }
     let hidden = match fault {
         ClientFault::Drop => {
@@ -38,13 +40,24 @@ pub(super) fn cause(dir: &Directory, fault: ClientFault, session: &str) -> Resul
     )))
 }
 
-/// Returns whether a client had a fault.
-pub(super) fn heal_all(dir: &Directory, cluster: &Cluster) -> Result<bool> {
-    if !cluster.relays_clients() {
-        return Ok(false);
+pub(super) fn heal_all(dir: &Directory, cluster: &Cluster) -> Result {
+    if cluster.relays_clients() {
+        relay_control::reconcile(dir, cluster)?;
+        connect(dir)?.heal_all()?;
     }
-    relay_control::reconcile(dir, cluster)?;
-    Ok(connect(dir)?.heal_all()?)
+    Ok(())
+}
+
+/// The client ports of the active nodes that can form a quorum. With groups that may be any.
+fn ports_with_quorum(dir: &Directory, cluster: &Cluster) -> Vec<u16> {
+    let active = probe::active(dir, cluster);
+    let side = |id| cluster.sides.iter().position(|side| side.contains(&id));
+    let has_quorum = |id| {
+        let reached = active.iter().copied().filter(|other| side(*other) == side(id));
+        plan::has_majority(cluster, &Vec::from_iter(reached)) || dir.has_groups(cluster)
+    };
+    let nodes = cluster.nodes.iter().filter(|it| active.contains(&it.id) && has_quorum(it.id));
+    nodes.map(|node| node.client_port).collect()
 }
 
 fn connect(dir: &Directory) -> Result<Control> {

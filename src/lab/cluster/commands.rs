@@ -103,10 +103,11 @@ pub(super) fn execute(dir: &Directory, command: Command) -> Result<bool> {
         }),
         Command::Client { fault, session } => client_faults::cause(dir, fault, &session).map(done),
         Command::Heal(wait) => locked(dir, |cluster| {
-            let had_faults = client_faults::heal_all(dir, cluster)?;
+            client_faults::heal_all(dir, cluster)?;
             if cluster.sides.is_empty() {
-                let why = "the cluster is not partitioned, and no client has a fault";
-                return had_faults.then_some(true).ok_or_else(|| refused(why));
+                // The teardown of a test cannot know whether a fault is left.
+                let why = "the cluster is not partitioned";
+                return cluster.is_temporary.then_some(true).ok_or_else(|| refused(why));
             }
             let healed = Cluster { sides: Vec::new(), ..cluster.clone() };
             set_partition(dir, &healed, wait.timeout()).map(done)

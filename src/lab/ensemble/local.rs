@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use super::implementation::{Implementation, QUICK_START};
 use super::member::Member;
 use super::peer::Peers;
-use super::relay::{ClientFault, Flow, RelayThread, Route, behind_relay, write_hosts};
+use super::relay::{ClientFault, Closers, Flow, RelayThread, Route, behind_relay, write_hosts};
 use super::roles::{self, ASK_TIMEOUT, Srvr};
 use crate::client::{Endpoint, Security};
 use crate::common::net::reserved_port::Port;
@@ -222,7 +222,10 @@ impl Ensemble {
     /// Returns when the fault is in place.
     pub fn client_fault(&self, session: SessionId, fault: ClientFault) -> Result<()> {
         ensure!(self.relaying.has_clients, "the clients of this ensemble do not pass the relay");
-        self.relay.control.cause(fault, &session.to_string(), &self.security)
+        let active = || self.nodes.values().filter(|node| node.member.is_active());
+        let ports = || active().map(|node| node.client_port.number()).collect();
+        let closers = Closers { security: &self.security, ports: &ports };
+        self.relay.control.cause(fault, &session.to_string(), &closers)
     }
 
     /// Ends the faults of all clients. Returns whether there was one.

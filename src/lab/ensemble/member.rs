@@ -71,6 +71,11 @@ impl Member {
         self.process.is_some() && self.ended().is_none()
     }
 
+    /// Whether the process lives and is not paused.
+    pub(super) fn is_active(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.is_active().unwrap_or(false))
+    }
+
     /// The exit status, once, if the process has ended.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         let status = self.process.as_mut()?.ended()?;

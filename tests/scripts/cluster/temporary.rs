@@ -162,7 +162,37 @@ fn a_cut_holds_at_each_member_and_outlasts_a_restart_of_all() {
     assert!(matches!(reattach(1, TIMEOUT), Err(ClientError::SessionExpired)));
     assert!(temporary.expect(&format!("client cut {id}"), 2).contains("there is no session"));
     assert!(temporary.expect("client drop leader", 2).contains("expected an id such as"));
-    assert!(temporary.expect("heal", 2).contains("no client has a fault"));
+}
+
+#[test]
+fn a_teardown_may_heal_when_no_fault_is_left() {
+    let temporary = Temporary::start("-n 1");
+    let mut zk = temporary.connect();
+    let id = zk.session_id();
+    temporary.expect(&format!("client lose-reply {id}"), 0);
+    zk.set("/", None, -1).expect_err("its reply is lost");
+    temporary.expect(&format!("client heal {id}"), 0);
+    temporary.expect(&format!("client expire {id}"), 0);
+    temporary.expect(&format!("client heal {id}"), 0);
+    temporary.expect("heal", 0);
+    assert!(temporary.expect("client heal 7", 2).contains("there is no session 7"));
+}
+
+#[test]
+fn an_expiry_waits_for_an_election_but_not_without_a_quorum() {
+    let temporary = Temporary::start("");
+    for (halt, revive) in [("kill", "start"), ("pause", "resume")] {
+        let mut zk = temporary.connect();
+        zk.create("/own", None, &Acl::open_unsafe(), CreateMode::Ephemeral).unwrap();
+        temporary.expect(&format!("{halt} leader"), 0);
+        temporary.expect(&format!("client expire {}", zk.session_id()), 0);
+        temporary.expect(&format!("{revive} leader {WAIT}"), 0);
+        temporary.expect(&format!("status {WAIT}"), 0);
+        assert!(temporary.connect().exists("/own", false).unwrap().is_none());
+    }
+    let id = temporary.connect().session_id();
+    temporary.expect("kill 2,3", 0);
+    assert!(temporary.expect(&format!("client expire {id}"), 1).contains("there is no quorum"));
 }
 
 #[test]

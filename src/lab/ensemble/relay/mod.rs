@@ -32,7 +32,7 @@ use socket2::SockRef;
 use crate::trace::Stream;
 use link::{CHUNK_BYTES, Link, Sink, Traffic};
 pub use orders::ClientFault;
-pub(crate) use orders::{Control, Refusal};
+pub(crate) use orders::{Closers, Control, Refusal};
 pub use route::{Flow, Route, RouteKind, behind_relay, write_hosts};
 use sessions::Sessions;
 pub(crate) use sessions::session_ids;

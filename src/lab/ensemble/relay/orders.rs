@@ -5,7 +5,8 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::unix::net::UnixStream;
-use std::time::Duration;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
@@ -16,9 +17,19 @@ use crate::client::{ClientError, Endpoint, Security, SessionCredentials, ZooKeep
 use crate::proto::{SessionId, Zxid};
 
 /// The relay may first serve another command, which waits for members.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
-/// For each member that is asked to close a session. A paused one never answers.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
+/// For each member that is asked to close a session. One that has lost its leader may not answer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// For the members to miss their leader, and to elect another.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+
+/// What it takes to close a session.
+pub(crate) struct Closers<'a> {
+    pub security: &'a Security,
+    /// The client ports of the members that serve now, or may after an election.
+    pub ports: &'a dyn Fn() -> Vec<u16>,
+}
 
 /// What can happen to one client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -49,17 +60,17 @@ impl Control {
         self.ask("routes", &lines.join(";")).map(drop).context("the relay")
     }
 
-    /// `session` is as a client prints it. `security` is needed to close a session.
+    /// `session` is as a client prints it.
     pub(crate) fn cause(
         &self,
         fault: ClientFault,
         session: &str,
-        security: &Security,
+        closers: &Closers<'_>,
     ) -> Result<()> {
         let order = match fault {
             ClientFault::Drop => "drop",
             ClientFault::Cut => "cut",
-            ClientFault::Expire => return self.expire(session, security),
+            ClientFault::Expire => return self.expire(session, closers),
             ClientFault::LoseReply => "lose-reply",
             ClientFault::Heal => "heal",
         };
@@ -77,17 +88,11 @@ impl Control {
     }
 
     /// Takes the session over with its password, as its client could, and closes it.
-    fn expire(&self, session: &str, security: &Security) -> Result<()> {
+    fn expire(&self, session: &str, closers: &Closers<'_>) -> Result<()> {
         let held = self.ask("hold", session)?;
         let (id, passwd, members): (i64, [u8; 16], Vec<SocketAddr>) = serde_json::from_str(&held)?;
         let credentials = SessionCredentials { id: SessionId(id), passwd, last_xid: 0 };
-        let mut closed = Err(anyhow!("there is no member"));
-        for member in members {
-            closed = close(&credentials, Endpoint::from(member).with(security));
-            if closed.is_ok() {
-                break;
-            }
-        }
+        let closed = closers.close_at_any(&credentials, &members);
         self.ask(if closed.is_ok() { "expired" } else { "release" }, session)?;
         closed.context("no member serves, so none can end the session")
     }
@@ -102,6 +107,24 @@ impl Control {
             Some(("ok", text)) => Ok(text.to_owned()),
             Some((_, why)) => Err(Refusal(why.to_owned()).into()),
             None => bail!("the relay has ended"),
+        }
+    }
+}
+
+impl Closers<'_> {
+    fn close_at_any(&self, session: &SessionCredentials, members: &[SocketAddr]) -> Result<()> {
+        let deadline = Instant::now() + ELECTION_TIMEOUT;
+        loop {
+            let ports = (self.ports)();
+            let mut may_serve = false;
+            for member in members.iter().filter(|member| ports.contains(&member.port())) {
+                match close(session, Endpoint::from(*member).with(self.security)) {
+                    Err(_) if Instant::now() < deadline => may_serve = true,
+                    closed => return closed,
+                }
+            }
+            ensure!(may_serve, "there is no quorum; start, resume or heal members first");
+            sleep(RETRY_PAUSE);
         }
     }
 }
@@ -140,6 +163,7 @@ impl Relay {
                 self.set_routes(&routes.context("the routes are damaged")?)?;
             }
             "heal-all" => return Ok(self.sessions.heal().to_string()),
+            "heal" if self.sessions.has_ended(argument) => {}
             "drop-from" => {
                 let port = argument.parse().ok();
                 let is_closed = self.close_links(|link| link.source_port() == port);
@@ -159,7 +183,7 @@ impl Relay {
             }
             "cut" => session.is_cut = true,
             "lose-reply" => session.loses_reply = true,
-            "heal" => ensure!(session.heal(), "the session {id} has no fault"),
+            "heal" => _ = session.heal(),
             "hold" => {
                 session.is_held = true;
                 let password = session.password;

@@ -1,6 +1,6 @@
 //! The sessions that have passed the relay, and their faults. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
 
 use crate::proto::SessionId;
@@ -12,6 +12,8 @@ const SESSIONS_MAX: usize = 100_000;
 #[derive(Default)]
 pub(super) struct Sessions {
     all: BTreeMap<SessionId, Session>,
+    /// The latest that have ended, so that a test may still heal them.
+    ended: VecDeque<SessionId>,
     /// The number of handshakes so far.
     handshakes: u64,
 }
@@ -70,7 +72,17 @@ impl Sessions {
     }
 
     pub(super) fn forget(&mut self, id: SessionId) {
-        self.all.remove(&id);
+        self.ended.extend(self.all.remove(&id).map(|_| id));
+        if self.ended.len() > SESSIONS_MAX {
+            self.ended.pop_front();
+        }
+    }
+
+    /// Whether the session that a user means has passed the relay, and is over.
+    pub(super) fn has_ended(&self, text: &str) -> bool {
+        let ids = session_ids(text);
+        !ids.iter().any(|id| self.all.contains_key(id))
+            && ids.iter().any(|id| self.ended.contains(id))
     }
 
     pub(super) fn is_cut(&self, id: Option<SessionId>) -> bool {
