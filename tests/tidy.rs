@@ -29,7 +29,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("store/auth", ""),
     ("lab/trace", ""),
     ("lab/ensemble", "trace"),
-    ("lab/workload", ""),
+    ("lab/workload", "ensemble"),
     ("lab/cluster", "trace ensemble"),
     ("lab/fault", ""),
     ("lab/soak", "workload fault"),

@@ -10,8 +10,8 @@ use super::history::{History, Node, Request};
 use super::plan::{EPHEMERALS, PAIR, PAIR_PARENT, PARENTS, Plan, REGISTERS};
 use super::records;
 use super::session::Session;
-use crate::client::{ClientError, NO_SESSION, RawConnection};
-use crate::proto::messages::{DeleteRequest, GetChildrenRequest, GetChildrenResponse, SyncRequest};
+use crate::client::{ClientError, ZooKeeper};
+use crate::ensemble::tree;
 use crate::proto::multi::{MultiOp, MultiOperationRecord};
 use crate::proto::{Code, CreateMode, OpCode, Zxid};
 
@@ -38,7 +38,7 @@ pub enum WorkloadError {
 fn on_any_server<T>(
     plan: &Plan,
     timeout: Duration,
-    mut work: impl FnMut(&mut RawConnection) -> Result<T, ClientError>,
+    mut work: impl FnMut(&mut ZooKeeper) -> Result<T, ClientError>,
 ) -> Result<T, WorkloadError> {
     let deadline = Instant::now() + timeout;
     let timeout_ms = plan.session_timeout.as_millis().try_into().unwrap_or(i32::MAX);
@@ -46,16 +46,12 @@ fn on_any_server<T>(
         // A silent server must not take all the time, and a slow one must get enough in the end.
         let wait = plan.session_timeout / 2 * (1 + attempt / plan.servers.len()).min(8) as u32;
         let wait = wait.min(deadline.saturating_duration_since(Instant::now())).max(RETRY_PAUSE);
-        let outcome =
-            RawConnection::open(*server, timeout_ms, wait).and_then(|(mut raw, reply)| {
-                if reply.session_id == NO_SESSION {
-                    return Err(ClientError::SessionExpired);
-                }
-                let result = work(&mut raw)?;
-                // If this fails, the session expires.
-                let _ = raw.call(1, OpCode::CloseSession, &());
-                Ok(result)
-            });
+        let outcome = ZooKeeper::connect(*server, timeout_ms, wait).and_then(|mut zk| {
+            let result = work(&mut zk)?;
+            // If this fails, the session expires.
+            let _ = zk.raw().call(1, OpCode::CloseSession, &());
+            Ok(result)
+        });
         match outcome {
             Ok(result) => return Ok(result),
             Err(error) if Instant::now() >= deadline => {
@@ -75,7 +71,8 @@ pub(super) fn create(plan: &Plan, timeout: Duration) -> Result<Zxid, WorkloadErr
     let ops = paths.map(|path| MultiOp::Create(request(&path))).collect();
     let multi = MultiOperationRecord { ops };
     let mut attempts = 0;
-    let zxid = on_any_server(plan, timeout, |raw| {
+    let zxid = on_any_server(plan, timeout, |zk| {
+        let raw = zk.raw();
         for (end, _) in plan.root.match_indices('/').skip(1) {
             let reply = raw.call(1, OpCode::Create, &request(plan.root.split_at(end).0))?;
             if reply.code() != Some(Code::NodeExists) {
@@ -95,21 +92,16 @@ pub(super) fn create(plan: &Plan, timeout: Duration) -> Result<Zxid, WorkloadErr
 
 /// Deletes the plan's root and all below it, through any server.
 pub fn delete_subtree(plan: &Plan, timeout: Duration) -> Result<(), WorkloadError> {
-    on_any_server(plan, timeout, |raw| {
-        let sync = SyncRequest { path: Some(plan.root.clone()) };
-        ClientError::check(raw.call(1, OpCode::Sync, &sync)?.header.err)?;
-        delete(raw, &plan.root)
+    let deadline = Instant::now() + timeout;
+    on_any_server(plan, timeout, |zk| {
+        zk.sync(&plan.root)?;
+        let paths = unless_gone(tree::paths(zk, &plan.root, deadline))?;
+        paths.iter().rev().try_for_each(|path| unless_gone(zk.delete(path, -1)))
     })
 }
 
-fn delete(raw: &mut RawConnection, path: &str) -> Result<(), ClientError> {
-    let list = GetChildrenRequest { path: path.into(), watch: false };
-    let outcome = raw.call(1, OpCode::GetChildren, &list)?.decode().and_then(|reply| {
-        let GetChildrenResponse { children } = reply;
-        children.iter().try_for_each(|name| delete(raw, &format!("{path}/{name}")))?;
-        raw.call(1, OpCode::Delete, &DeleteRequest { path: path.into(), version: -1 })?.decode()
-    });
-    outcome.or_else(|error| if error.code() == Some(Code::NoNode) { Ok(()) } else { Err(error) })
+fn unless_gone<T: Default>(outcome: Result<T, ClientError>) -> Result<T, ClientError> {
+    outcome.or_else(|it| if it.code() == Some(Code::NoNode) { Ok(T::default()) } else { Err(it) })
 }
 
 /// Syncs and reads the nodes that only clients change. `None` if the server does not answer.
