@@ -183,7 +183,7 @@ impl Relay {
             }
             "cut" => session.is_cut = true,
             "lose-reply" => session.loses_reply = true,
-            "heal" => _ = session.heal(),
+            "heal" => session.heal(),
             "hold" => {
                 session.is_held = true;
                 let password = session.password;

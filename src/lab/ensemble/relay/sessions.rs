@@ -30,13 +30,11 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Ends its faults. Returns whether it had one.
-    pub(super) fn heal(&mut self) -> bool {
-        let had_fault = self.has_fault();
+    /// Ends its faults.
+    pub(super) fn heal(&mut self) {
         self.is_cut = false;
         self.is_held = false;
         self.loses_reply = false;
-        had_fault
     }
 
     fn has_fault(&self) -> bool {
@@ -91,7 +89,9 @@ impl Sessions {
 
     /// Ends all faults. Returns whether there was one.
     pub(super) fn heal(&mut self) -> bool {
-        self.all.values_mut().fold(false, |had_fault, session| session.heal() || had_fault)
+        let had_fault = self.all.values().any(Session::has_fault);
+        self.all.values_mut().for_each(Session::heal);
+        had_fault
     }
 
     /// The session that a user means. Errors: the reason why there is none.
