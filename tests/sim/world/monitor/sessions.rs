@@ -223,7 +223,9 @@ impl Session {
         for connection in facts.connections.of(id) {
             let until = self.delayed.entry(connection.client).or_default();
             *until = connection.used_at.max(*until);
-            let is_held = facts.roles.leader_of(connection.server).is_none();
+            // A short hold may lie between two calls.
+            let is_new = facts.roles.latest(connection.server).is_some_and(|it| it.began_at > last);
+            let is_held = is_new || facts.roles.leader_of(connection.server).is_none();
             if connection.closed_by_server.is_none()
                 && (is_held || !connection.unanswered.is_empty())
             {
