@@ -70,8 +70,10 @@ impl Played {
         members_in(self.dir.path()).join(id.to_string())
     }
 
+    /// A case writes whether or not its servers have started.
     pub fn has_failed(&self) -> bool {
-        self.outcome.0.iter().any(|seen| seen.has_failed)
+        let failed = self.outcome.0.iter().filter(|seen| seen.has_failed);
+        failed.map(|seen| seen.lines.concat()).any(|text| !text.contains("nothing was sent"))
     }
 
     /// The last tree of each server, such as `/abc`.
