@@ -14,6 +14,7 @@ use crate::support::{TIMEOUT, wait_until};
 
 /// One connection, from the learner's side.
 pub struct FakeLearner {
+    is_ours: bool,
     /// Packets from its leader.
     pub reader: PacketReader<TcpStream>,
     writer: PacketWriter<TcpStream>,
@@ -42,7 +43,7 @@ impl FakeLearner {
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         let reader = PacketReader::new(stream.try_clone().unwrap(), Limits::default());
         let writer = PacketWriter::new(stream);
-        let mut learner = FakeLearner { reader, writer, epoch: Epoch(0), pings: 0 };
+        let mut learner = FakeLearner { is_ours: false, reader, writer, epoch: Epoch(0), pings: 0 };
         let mut info = Vec::new();
         info.put_i64(sid);
         info.put_i32(0x10000);
@@ -59,8 +60,11 @@ impl FakeLearner {
 
     /// The same as a follower that knows the packets of a hand-over, and has the lowest priority.
     pub fn connect_as_ours(to: SocketAddr, sid: i64, last: Zxid) -> FakeLearner {
-        FakeLearner::introduce_with(to, PacketType::FollowerInfo, sid, 0, &[1, 0])
-            .accept_epoch(last)
+        // The usual priority. It holds no clients, and answers no heartbeats.
+        let mut traits = [0; 24];
+        traits[0] = 1;
+        let learner = FakeLearner::introduce_with(to, PacketType::FollowerInfo, sid, 0, &traits);
+        FakeLearner { is_ours: true, ..learner }.accept_epoch(last)
     }
 
     fn accept_epoch(mut self, last: Zxid) -> FakeLearner {
@@ -108,6 +112,9 @@ impl FakeLearner {
     /// Accepts NEWLEADER, and continues up to UPTODATE.
     pub fn accept_leader(mut self) -> FakeLearner {
         self.send(PacketType::Ack, self.zxid(0), None);
+        if self.is_ours {
+            self.next(PacketType::HoldTimes);
+        }
         self.next(PacketType::UpToDate);
         self.send(PacketType::Ack, self.zxid(0), None);
         self
