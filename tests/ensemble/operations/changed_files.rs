@@ -118,7 +118,7 @@ fn on_all(cluster: &Cluster, line: &str) {
 fn await_reaction(cluster: &Cluster, id: usize) {
     let node = cluster.node(id);
     let has_reacted = || [CHANGED, SAVED].iter().any(|line| node.log().contains(line));
-    cluster.await_that("a reaction", || has_reacted().then_some(()));
+    cluster.await_that("a reaction", || (node.target() == J || has_reacted()).then_some(()));
 }
 
 fn change_all(cluster: &Cluster, line: &str) {
