@@ -16,7 +16,8 @@ use crate::{connect, create};
 const CLIENTS: usize = 600;
 /// Without the program's own pages, of which a debug build has many.
 const ANONYMOUS_MIB_MAX: u64 = 45;
-const IDLE_THREADS_MAX: u64 = 50;
+/// The fixed pool has at most 16 selectors and 32 workers.
+const IDLE_THREADS_MAX: u64 = 48 + 25;
 
 #[test]
 fn an_empty_server_stays_small_with_128_processors_and_huge_pages() {
