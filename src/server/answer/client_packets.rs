@@ -195,6 +195,7 @@ fn submit_request(
 ) -> Processed {
     let now_ns = time::elapsed_ns();
     let now_ms = ElapsedMs::from_ns(now_ns);
+    let has_waited = attempt.created_ns.is_some();
     let created_ns = *attempt.created_ns.get_or_insert(now_ns);
     let session = match accept_request(server, cnxn, now_ms) {
         Ok(session) => session,
@@ -203,6 +204,9 @@ fn submit_request(
         }
         Err(NotAccepted::Dropped) => {
             log::debug!("Dropping request of session {}", cnxn.session_id());
+            if has_waited {
+                server.metrics().stale_requests_dropped.increment();
+            }
             return Ok(None);
         }
     };
