@@ -205,6 +205,18 @@ fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
 }
 
 #[test]
+fn a_write_that_waits_for_a_place_in_the_chain_ends_with_the_role() {
+    let setup = without_timeouts(&[Z; 3]).conf("request_throttle_max_requests=1");
+    let cluster = Administered::start(&setup, 3);
+    await_early_failover(&cluster, 3);
+    let mut clients = [(); 2].map(|()| cluster.client(1));
+    cluster.node(3).pause();
+    clients.iter_mut().for_each(|client| send_create(client, "/late"));
+    cluster.await_leader(&[1, 2]);
+    assert_was_not_written(&cluster, 1);
+}
+
+#[test]
 fn a_new_connection_overtakes_no_write_of_the_old_one() {
     check_reconnection_to_the_same_member([Z; 3], &[1, 3]);
 }

@@ -16,7 +16,8 @@ use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, MILLISECOND, Nanos, duration, scheduler};
 
 /// With these, connections are closed on purpose, or an observer may take too long to return.
-const CLOSING_OPTIONS: [&str; 5] = [
+const CLOSING_OPTIONS: [&str; 6] = [
+    "request_throttle_max_requests",
     "leaderChange.holdTime",
     "shutdown.drainTime",
     "forceSnapshotSync",

@@ -38,6 +38,8 @@ pub(crate) struct CnxnReader {
     /// When the selector last saw bytes of it.
     heard: Option<Instant>,
     is_active: bool,
+    /// Whether, at the last look, the chain had no capacity even for its first request.
+    is_shut_out: bool,
 }
 
 enum Stage {
@@ -80,6 +82,7 @@ impl CnxnReader {
             polled_since: None,
             heard: None,
             is_active: false,
+            is_shut_out: false,
         })
     }
 
@@ -148,7 +151,14 @@ impl CnxnReader {
 
     /// Whether it can advance. Does not block.
     pub(crate) fn is_wait_over(&mut self) -> bool {
-        self.wait.is_over(&mut self.open).map_err(|reason| self.end(reason)).unwrap_or(true)
+        // As in Java, such a request ends with the role. In the next one it would run long after it was sent.
+        if self.is_shut_out && self.open.server().is_none_or(|it| it.is_paused()) {
+            self.end(Disconnect::NotRunning);
+        }
+        let is_over = self.wait.is_over(&mut self.open);
+        let is_over = is_over.map_err(|reason| self.end(reason)).unwrap_or(true);
+        self.is_shut_out = !is_over && self.waits_for_capacity() && !self.cnxn().is_in_flight();
+        is_over
     }
 
     /// When to ask that again.
