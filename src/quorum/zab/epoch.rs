@@ -235,10 +235,13 @@ impl EpochNegotiation {
         Ok(())
     }
 
-    /// Finishes the election if a quorum has promised the epoch. In Java nobody is `excluded`.
+    /// Finishes the election if a quorum has promised the epoch. In Java nobody is `excluded`. The leader may
+    /// be: if a quorum of others has no more than it, it has all that was committed.
     pub fn count_epoch_acks(&mut self, excluded: &BTreeSet<ServerId>, oracle: OracleSays) {
-        self.is_election_finished |=
-            self.has_leader_and_quorum(&(&self.electing - excluded), oracle);
+        let counted = &self.electing - excluded;
+        self.is_election_finished |= self.has_leader_and_quorum(&self.electing, oracle)
+            && !counted.is_empty()
+            && self.quorum.has_quorum(&counted, oracle);
     }
 
     /// Whether a quorum has promised the epoch.

@@ -154,6 +154,23 @@ fn a_voter_with_evidence_waits_for_the_intact_one_also_after_a_restart() {
 }
 
 #[test]
+fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
+    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z; 5]));
+    create_children(&mut cluster.node(5).session(), "/old", 5);
+    cluster.await_same_logs(&[1, 2, 3, 4, 5]);
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    cluster.await_serving(&[3, 4, 5]);
+    create_children(&mut cluster.node(5).session(), "/new", 20);
+    [3, 4, 5].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    shell(&cluster.node(4).version_dir(), "rm snapshot.*");
+    shell(&cluster.node(5).version_dir(), "printf 77 >currentEpoch");
+    [5, 4, 1, 2].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.node(5).await_log("Server 5 may have lost transactions");
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
+}
+
+#[test]
 fn a_wait_for_damaged_files_names_them() {
     let mut cluster = lose_one_of_two_copies(Z, "rm log.*").unwrap();
     shell(&cluster.node(3).version_dir(), "rm snapshot.*");
