@@ -196,7 +196,7 @@ fn the_snapshot_tools_show_their_progress() {
         format!("snapshot-comparer -l '{file}' -r '{file}' -b 0 -n 0"),
     ] {
         let mut tool = Shell::command_on_terminal(&arguments);
-        tool.wait_for(" of 4 MiB");
-        tool.wait_for("\r\x1b[K");
+        tool.wait_for(" MiB of 4.");
+        tool.wait_for("\r\x1b[2K");
     }
 }

@@ -293,7 +293,8 @@ fn long_work_shows_progress_on_a_terminal_and_only_there() {
         let line = format!("exec >/dev/null; {}", line.replace("-N", "-2"));
         let mut terminal = Command::new("script");
         terminal.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
-        let (code, shown, _) = run(terminal.env("SHELL", "/bin/sh"), dir);
-        assert!(code == 0 && shown.contains(" MiB\r\x1b[K"), "{line}: {shown:?}");
+        let (code, shown, _) = run(terminal.env("SHELL", "/bin/sh").env("TERM", "xterm"), dir);
+        assert!(code == 0 && shown.contains(" MiB of "), "{line}: {shown:?}");
+        assert!(shown.contains("\r\x1b[2K"), "{line}: {shown:?}");
     }
 }
