@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The checks that run nothing of the product: formatting, lints, documentation, dependencies, the
-# Go source and the shell scripts. A warning is an error.
+# Go and Python sources and the shell scripts. A warning is an error.
 #
 #   scripts/dev/check.sh [--quick] [--no-advisories] [--no-install]
 #
-# --quick leaves out the documentation, the mutants, the dependencies and Go. --no-advisories leaves out
-# only the published advisories for the dependencies.
+# --quick leaves out the documentation, the mutants, the dependencies, Go and Python. --no-advisories
+# leaves out only the published advisories for the dependencies.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
@@ -77,6 +77,12 @@ if [ -z "$quick" ] && has_linter go ensure_go; then
   step "gofmt, go vet"
   gofmt tests/porcupine/main.go | diff -u tests/porcupine/main.go -
   (cd tests/porcupine && with_progress linting go vet)
+fi
+
+if [ -z "$quick" ] && has_linter ruff ensure_python_linters "$target"; then
+  step "ruff, mypy"
+  "$target/lint-venv/bin/ruff" check --quiet --no-cache scripts tests
+  "$target/lint-venv/bin/mypy" --strict --cache-dir "$target/lint-venv/cache" scripts/bench
 fi
 
 if has_linter shellcheck ensure_shellcheck; then

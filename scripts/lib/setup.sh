@@ -275,6 +275,18 @@ ensure_shellcheck() {
   type -P shellcheck >/dev/null || apt_install shellcheck
 }
 
+# Python's linter and type checker, in TARGET_DIR/lint-venv.
+ensure_python_linters() { # TARGET_DIR
+  local venv="$1/lint-venv"
+  if [ -x "$venv/bin/ruff" ] && [ -x "$venv/bin/mypy" ]; then
+    return 0
+  fi
+  installing_allowed "ruff and mypy" || return 1
+  python3 -c 'import venv, ensurepip' 2>/dev/null || apt_install python3 python3-venv || return 1
+  python3 -m venv --clear "$venv" &&
+    "$venv/bin/pip" install --quiet --disable-pip-version-check ruff==0.14.0 mypy==1.18.2 </dev/null >&2
+}
+
 # Unpacks packages into a directory, with everything that they need and this machine lacks. Installing
 # them would start services.
 apt_unpack() { # WHAT DIR PACKAGE...
