@@ -52,6 +52,12 @@ impl EpochGuards {
     pub fn count(&self, core: &mut EpochNegotiation, others: &[VoterHistory], oracle: OracleSays) {
         let mut excluded = self.empty.clone();
         excluded.retain(|sid| self.awaited_by(core, others, *sid).is_some());
+        if excluded.contains(&core.my_id) {
+            // This leader's own vote may have drawn in other voters in doubt, whose promises do not show that.
+            let has_voted =
+                |sid: &ServerId| others.iter().any(|it| it.sid == *sid && it.is_supporter);
+            excluded.extend(core.electing.iter().filter(|sid| !has_voted(sid)));
+        }
         let is_restored_or_empty = |sid: &ServerId| {
             core.electing.contains(sid) && self.not_restored.get(sid) != Some(&true)
         };

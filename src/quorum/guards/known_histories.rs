@@ -27,6 +27,8 @@ pub struct VoterHistory {
     pub sid: ServerId,
     pub end: Zxid,
     pub basis: Basis,
+    /// Whether it has voted for this server, and has not just joined it.
+    pub is_supporter: bool,
 }
 
 /// Why a voter may have that much. The later ones are of more use to an operator.
@@ -174,7 +176,9 @@ impl KnownHistories {
                 Some(LastNews::Damaged(_)) => Basis::Damaged,
                 _ => Basis::Unknown,
             };
-            Some(VoterHistory { sid, end, basis })
+            let is_supporter =
+                matches!(news, Some(LastNews::Voted(Some(it), _)) if it.id == membership.my_id());
+            Some(VoterHistory { sid, end, basis, is_supporter })
         };
         membership
             .voters()
@@ -197,7 +201,7 @@ impl VoterHistory {
     pub fn explain(&self) -> String {
         const WAY_OUT: &str = "If it is lost for good, start an empty server with its id, or follow \
                                'Majority lost' in the runbook";
-        let VoterHistory { sid, end, basis } = self;
+        let VoterHistory { sid, end, basis, .. } = self;
         match basis {
             Basis::Shown => format!("server {sid} has more than the candidate ({end}). {WAY_OUT}"),
             Basis::UnknownForNow => format!(

@@ -171,6 +171,26 @@ fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
 }
 
 #[test]
+#[ignore = "it waits for initLimit: scripts/test.sh --all"]
+fn a_winner_in_doubt_does_not_count_another_voter_in_doubt() {
+    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z; 5]));
+    create_children(&mut cluster.node(5).session(), "/old", 5);
+    cluster.await_same_logs(&[1, 2, 3, 4, 5]);
+    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    cluster.await_serving(&[3, 4, 5]);
+    create_children(&mut cluster.node(5).session(), "/new", 20);
+    [3, 4, 5].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    shell(&cluster.node(4).version_dir(), "rm log.*");
+    // It keeps the history of 1 and 2, and has the highest id.
+    let copy = format!("rm log.* && cp {}/log.* .", cluster.node(1).version_dir().display());
+    shell(&cluster.node(5).version_dir(), &format!("{copy} && mv syncedTo.* inDoubt.0"));
+    [5, 4, 1, 2].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.node(5).await_log("Timeout while waiting for epoch to be acked");
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
+}
+
+#[test]
 fn a_wait_for_damaged_files_names_them() {
     let mut cluster = lose_one_of_two_copies(Z, "rm log.*").unwrap();
     shell(&cluster.node(3).version_dir(), "rm snapshot.*");

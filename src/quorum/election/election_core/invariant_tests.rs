@@ -114,6 +114,7 @@ fn no_input_breaks_an_invariant() {
             let other = VoterHistory {
                 sid: ServerId(number(random)),
                 end: Zxid(number(random)),
+                is_supporter: false,
                 basis: random.one_of(&[Basis::Shown, Basis::Unknown, Basis::UnknownForNow]),
             };
             let event = event(random, core.rounds());

@@ -123,7 +123,8 @@ fn replay(scenario: &str) -> String {
                     "a vote" => Basis::Unknown,
                     _ => Basis::Shown,
                 };
-                histories = vec![VoterHistory { sid: ServerId(3), end, basis }];
+                histories =
+                    vec![VoterHistory { sid: ServerId(3), end, basis, is_supporter: false }];
             }
             "java" => core = ElectionCore::new(core.rounds, false),
             "yields" => history.yields = true,
