@@ -116,6 +116,8 @@ struct CountedHandler {
     /// Set once. Sequentially consistent with `working`: either a thread sees the pause, or the
     /// pausing thread sees its work.
     is_paused: AtomicBool,
+    /// For how long the pause holds the connections. Written under the lock of the slot.
+    hold_ms: AtomicI64,
     /// See [`ServerSlot::suspend_at`]; `i64::MAX` for never. Written under the lock of the slot.
     suspends_at_ms: AtomicI64,
     /// The number of threads that are passing packets to the handler.
@@ -129,6 +131,7 @@ impl CountedHandler {
             handler,
             cnxns: AtomicUsize::new(0),
             is_paused: AtomicBool::new(false),
+            hold_ms: AtomicI64::new(0),
             suspends_at_ms: AtomicI64::new(i64::MAX),
             working: CachePadded::default(),
             progress: progress.clone(),
@@ -306,9 +309,11 @@ impl ServerSlot {
     /// that it has already are still answered. Further calls do nothing.
     pub fn pause(self: &Arc<Self>, limits: HoldLimits) {
         let mut state = self.state.lock();
-        if state.server.as_ref().is_none_or(|it| it.is_paused.swap(true, Ordering::SeqCst)) {
+        let Some(server) = &state.server else { return };
+        if server.is_paused.swap(true, Ordering::SeqCst) {
             return;
         }
+        server.hold_ms.store(limits.until_ms - time::elapsed_ms(), Ordering::Relaxed);
         state.is_holding = true;
         drop(state);
         let slot = Arc::clone(self);
@@ -457,6 +462,11 @@ impl Serving {
     /// Whether the server takes no more packets.
     pub(super) fn is_paused(&self) -> bool {
         self.0.is_paused()
+    }
+
+    /// For how long its pause holds the connections.
+    pub(super) fn hold_ms(&self) -> i64 {
+        self.0.hold_ms.load(Ordering::Relaxed)
     }
 
     /// Whether the server is neither paused nor suspended.

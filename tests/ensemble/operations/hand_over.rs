@@ -44,6 +44,14 @@ fn clients_of_voters_and_of_an_observer_notice_no_transfer() {
 }
 
 #[test]
+fn clients_that_wait_for_a_place_in_the_chain_notice_no_transfer() {
+    let setup = patient(&[Z; 3]).conf("request_throttle_max_requests=1\nflushDelay=5");
+    let mut cluster = Administered::start(&setup, 3);
+    let clients = Steady::start(&cluster, &[1, 1, 2, 2, 3, 3]);
+    pass_round(&mut cluster, clients);
+}
+
+#[test]
 fn clients_of_an_observer_without_a_log_notice_no_transfer() {
     let setup = patient(&[Z; 3]).observers(&[Z]).conf("syncEnabled=false");
     let mut cluster = Administered::start(&setup, 3);

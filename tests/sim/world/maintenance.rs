@@ -16,8 +16,7 @@ use crate::kernel::trace::{count, fail, note};
 use crate::kernel::{self, MILLISECOND, Nanos, duration, scheduler};
 
 /// With these, connections are closed on purpose, or an observer may take too long to return.
-const CLOSING_OPTIONS: [&str; 6] = [
-    "request_throttle_max_requests",
+const CLOSING_OPTIONS: [&str; 5] = [
     "leaderChange.holdTime",
     "shutdown.drainTime",
     "forceSnapshotSync",

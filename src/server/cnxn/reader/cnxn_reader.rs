@@ -20,6 +20,7 @@ use crate::cnxn::cnxn_handler::{Attempt, Deferral};
 use crate::cnxn::disconnect::Disconnect;
 use crate::cnxn::selector::quick_request::{Route, classify};
 use crate::cnxn::server_cnxn::ServerCnxn;
+use crate::common::time;
 use crate::proto::OpCode;
 
 /// The selector reads so many pieces of a large frame before it turns to other connections.
@@ -38,8 +39,6 @@ pub(crate) struct CnxnReader {
     /// When the selector last saw bytes of it.
     heard: Option<Instant>,
     is_active: bool,
-    /// Whether, at the last look, the chain had no capacity even for its first request.
-    is_shut_out: bool,
 }
 
 enum Stage {
@@ -82,7 +81,6 @@ impl CnxnReader {
             polled_since: None,
             heard: None,
             is_active: false,
-            is_shut_out: false,
         })
     }
 
@@ -124,7 +122,7 @@ impl CnxnReader {
             };
             match (step, &self.stage) {
                 (Ok(Some(wait)), _) => {
-                    self.wait = wait;
+                    self.set_wait(wait);
                     // After a change of the role, the next server is mostly there already.
                     if wait != Wait::Server || !self.is_wait_over() {
                         return true;
@@ -143,6 +141,15 @@ impl CnxnReader {
         }
     }
 
+    fn set_wait(&mut self, wait: Wait) {
+        self.wait = wait;
+        if self.waits_for_capacity() {
+            self.open.held_back_since.get_or_insert_with(time::elapsed_ms);
+        } else if matches!(wait, Wait::Bytes(_)) {
+            self.open.held_back_since = None;
+        }
+    }
+
     fn end(&mut self, reason: Disconnect) {
         self.stage = Stage::End(CnxnEnd::new(reason));
         self.frames = FrameReader::default();
@@ -151,14 +158,7 @@ impl CnxnReader {
 
     /// Whether it can advance. Does not block.
     pub(crate) fn is_wait_over(&mut self) -> bool {
-        // As in Java, such a request ends with the role. In the next one it would run long after it was sent.
-        if self.is_shut_out && self.open.server().is_none_or(|it| it.is_paused()) {
-            self.end(Disconnect::NotRunning);
-        }
-        let is_over = self.wait.is_over(&mut self.open);
-        let is_over = is_over.map_err(|reason| self.end(reason)).unwrap_or(true);
-        self.is_shut_out = !is_over && self.waits_for_capacity() && !self.cnxn().is_in_flight();
-        is_over
+        self.wait.is_over(&mut self.open).map_err(|reason| self.end(reason)).unwrap_or(true)
     }
 
     /// When to ask that again.
@@ -262,7 +262,7 @@ impl CnxnReader {
     pub(crate) fn handled(&mut self, left: usize, waits_for_capacity: bool) {
         self.frames.keep_last(left);
         if waits_for_capacity {
-            self.wait = Wait::Deferred(Deferral::Capacity(0));
+            self.set_wait(Wait::Deferred(Deferral::Capacity(0)));
         }
     }
 }

@@ -7,6 +7,8 @@ use std::time::Instant;
 use crate::cnxn::disconnect::Disconnect;
 use crate::cnxn::server_cnxn::ServerCnxn;
 use crate::cnxn::server_slot::{ServerSlot, Serving};
+use crate::common::millis::ElapsedMs;
+use crate::common::time;
 
 /// An open connection. Dropping it removes and closes the connection, also after a panic.
 pub(crate) struct OpenCnxn {
@@ -14,12 +16,19 @@ pub(crate) struct OpenCnxn {
     /// `None` after the connection was removed.
     serving: Option<Serving>,
     cnxn: Arc<ServerCnxn>,
+    /// When the requests that are read and not handled first found the chain full.
+    pub(super) held_back_since: Option<ElapsedMs>,
 }
 
 impl OpenCnxn {
     /// A connection in the table of `slot`, for the server that is there now.
     pub(crate) fn new(slot: &Arc<ServerSlot>, cnxn: Arc<ServerCnxn>) -> OpenCnxn {
-        OpenCnxn { slot: Arc::clone(slot), serving: Some(slot.enter()), cnxn }
+        OpenCnxn {
+            slot: Arc::clone(slot),
+            serving: Some(slot.enter()),
+            cnxn,
+            held_back_since: None,
+        }
     }
 
     pub(crate) fn slot(&self) -> &ServerSlot {
@@ -43,11 +52,17 @@ impl OpenCnxn {
                 return Ok(false);
             };
             let next = next.filter(|_| !self.cnxn.is_stale());
-            // Its client has given the waiting requests up, and may have written elsewhere since.
-            let next = next.filter(|it| it.is_same(stopped) || !self.cnxn.wire().has_hung_up());
+            let next = next.filter(|it| it.is_same(stopped) || self.may_outlast(stopped));
             self.serving = Some(next.ok_or(Disconnect::NotRunning)?);
         }
         Ok(true)
+    }
+
+    /// Whether its requests may run in the next role. A client that has given them up may have written
+    /// elsewhere since. The wait for a place in the chain counts as a part of the hold.
+    fn may_outlast(&self, stopped: &Serving) -> bool {
+        let waited_ms = self.held_back_since.map(|since| time::elapsed_ms() - since);
+        waited_ms.is_none_or(|ms| ms <= stopped.hold_ms()) && !self.cnxn.wire().has_hung_up()
     }
 
     /// Whether one server serves both.
