@@ -164,6 +164,7 @@ impl ElectionCore {
 
     fn on_lost(&mut self, view: &ElectionView, sid: ServerId) {
         self.deferred.remove(&sid);
+        self.asking.forget(sid);
         let Some(failover) = &mut self.failover else { return };
         if self.has_served {
             failover.lost.insert(sid);

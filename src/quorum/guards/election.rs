@@ -82,6 +82,11 @@ pub(crate) struct Asking {
 }
 
 impl Asking {
+    /// A voter that returns begins an election, even if it votes as before.
+    pub(crate) fn forget(&mut self, sid: ServerId) {
+        self.last_votes.remove(&sid);
+    }
+
     /// Called after each event. If a short timer `is_running`, notifications do not restart it.
     pub(crate) fn keep_asking(
         &mut self,

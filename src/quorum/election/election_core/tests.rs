@@ -293,6 +293,8 @@ fn in_a_wait_without_end_a_server_backs_off_until_a_vote_changes() {
     assert!(output.ends_with(&format!("> timer 6400\n{vote}")), "{output}");
     let output = replay(&format!("{waiting}< 1 LOOKING (1, 5, 1) round 1"));
     assert!(output.ends_with("> timer 800\n"), "{output}");
+    let output = replay(&format!("{waiting}< lost 1\n{vote}"));
+    assert!(output.ends_with("> timer 800\n"), "{output}");
 }
 
 #[test]
