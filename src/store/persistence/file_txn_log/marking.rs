@@ -60,7 +60,9 @@ impl FileTxnLog {
         } else if self.marker.as_ref().is_none_or(thread::OwnedThread::is_finished)
             && let Some(marking) = self.marking()
         {
-            self.marker = thread::spawn("EndMark", thread::STACK_BYTES, || marking.run()).ok();
+            let marker = thread::spawn("EndMark", thread::STACK_BYTES, || marking.run());
+            self.marker =
+                marker.inspect_err(|error| log::warn!("The end mark stays as it is: {error}")).ok();
         }
     }
 
