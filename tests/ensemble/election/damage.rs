@@ -153,8 +153,8 @@ fn a_voter_with_evidence_waits_for_the_intact_one_also_after_a_restart() {
     }
 }
 
-#[test]
-fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
+/// All are down, and 1 and 2 lack `/new`.
+fn leave_two_of_five_behind() -> Cluster {
     let mut cluster = Cluster::start(&ClusterSetup::new(&[Z; 5]));
     create_children(&mut cluster.node(5).session(), "/old", 5);
     cluster.await_same_logs(&[1, 2, 3, 4, 5]);
@@ -162,6 +162,12 @@ fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
     cluster.await_serving(&[3, 4, 5]);
     create_children(&mut cluster.node(5).session(), "/new", 20);
     [3, 4, 5].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    cluster
+}
+
+#[test]
+fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
+    let mut cluster = leave_two_of_five_behind();
     shell(&cluster.node(4).version_dir(), "rm snapshot.*");
     shell(&cluster.node(5).version_dir(), "printf 77 >currentEpoch");
     [5, 4, 1, 2].into_iter().for_each(|id| cluster.spawn(id));
@@ -173,13 +179,7 @@ fn a_winner_in_doubt_leads_a_quorum_of_others_beside_a_damaged_voter() {
 #[test]
 #[ignore = "it waits for initLimit: scripts/test.sh --all"]
 fn a_winner_in_doubt_does_not_count_another_voter_in_doubt() {
-    let mut cluster = Cluster::start(&ClusterSetup::new(&[Z; 5]));
-    create_children(&mut cluster.node(5).session(), "/old", 5);
-    cluster.await_same_logs(&[1, 2, 3, 4, 5]);
-    [1, 2].into_iter().for_each(|id| cluster.node_mut(id).kill());
-    cluster.await_serving(&[3, 4, 5]);
-    create_children(&mut cluster.node(5).session(), "/new", 20);
-    [3, 4, 5].into_iter().for_each(|id| cluster.node_mut(id).kill());
+    let mut cluster = leave_two_of_five_behind();
     shell(&cluster.node(4).version_dir(), "rm log.*");
     // It keeps the history of 1 and 2, and has the highest id.
     let copy = format!("rm log.* && cp {}/log.* .", cluster.node(1).version_dir().display());
