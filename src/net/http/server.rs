@@ -13,6 +13,7 @@ use super::connection;
 use super::open_sockets::OpenSockets;
 use super::service::Service;
 use crate::common::net::wire::Wire;
+use crate::common::spare_threads::{self, SpareThread};
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, OwnedThread, StoppableThread};
 
@@ -26,6 +27,8 @@ const BUSY_MAX: Duration = Duration::from_secs(1);
 const SLOW_MS: i64 = 2000;
 /// A new client has at least this time to send its request, however many others come.
 const NEW_MS: i64 = 20;
+/// The limit of connections while the system has no threads to spare. An election needs the free ones.
+const FEW_CONNECTIONS: usize = 8;
 
 /// The limits of a server.
 #[derive(Debug, Clone, Copy)]
@@ -131,7 +134,9 @@ impl Connections {
         let sockets = Arc::clone(&self.sockets);
         self.started += 1;
         let name = format!("{}-{}", self.name, self.started);
+        let spare = SpareThread::take();
         let thread = thread::spawn_lean(name, STACK_BYTES, thread::IfRefused::Retry, move || {
+            let _spare = spare;
             // Also after a panic of the service.
             let served = CloseOnDrop(socket);
             if let Err(error) = connection::serve(&served.0, &sockets, &*service) {
@@ -148,7 +153,10 @@ impl Connections {
         loop {
             self.open.retain(|(_, thread)| !thread.is_finished());
             self.ending.retain(|thread| !thread.is_finished());
-            let connections_max = self.settings.connections_max;
+            let connections_max = match spare_threads::count() {
+                0 => self.settings.connections_max.min(FEW_CONNECTIONS),
+                _ => self.settings.connections_max,
+            };
             let has_space = self.open.len() < connections_max;
             if has_space || (self.ending.len() < connections_max && self.end_slowest()) {
                 return true;

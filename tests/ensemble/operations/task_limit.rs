@@ -1,5 +1,6 @@
 //! A member that may have far fewer threads than it has busy clients.
 
+use std::net::TcpStream;
 use std::process::Command;
 
 use rustix::process::geteuid;
@@ -25,7 +26,7 @@ pub(super) const SESSION_MS: i32 = 600_000;
 /// The kernel counts the tasks of a user, and exempts root. So the member runs as a user that has no
 /// other process, and may still use root's files.
 pub(super) fn as_own_user(test_number: u32) -> Vec<&'static str> {
-    let user = format!("--reuid={}", 40_000 + 8 * (std::process::id() % 3_000) + test_number);
+    let user = format!("--reuid={}", 40_000 + 9 * (std::process::id() % 2_700) + test_number);
     vec![
         "setpriv",
         user.leak(),
@@ -105,6 +106,23 @@ fn a_member_with_128_tasks_serves_1000_clients_and_becomes_the_leader() {
     write_and_read(&mut clients);
     let (_, stat) = clients[0].get("/", false).unwrap();
     assert_eq!(stat.version, 3 * CLIENTS);
+}
+
+#[test]
+fn silent_clients_of_the_admin_port_leave_the_threads_for_an_election() {
+    if !can_change_user() {
+        return;
+    }
+    let (mut cluster, ports) = administered(&ClusterSetup::new(&[Z; 3]));
+    cluster.node_mut(2).wrapper = [as_own_user(8), vec!["prlimit", "--nproc=100"]].concat();
+    start_with_leader_3(&mut cluster);
+    let _silent = Vec::from_iter((0..40).map(|_| TcpStream::connect(ports[1].addr()).unwrap()));
+    // The port accepts its connections in order.
+    assert_eq!(get(ports[1].addr(), "/commands/ruok").status, 200);
+    let names = cluster.node(2).thread_names();
+    assert!(names.iter().filter(|it| it.starts_with("AdminServer-")).count() <= 16, "{names:?}");
+    cluster.node_mut(3).kill();
+    cluster.await_leader(&[1, 2]);
 }
 
 /// As when other processes use up a shared limit.
