@@ -32,7 +32,7 @@ const LAYERS: &[(&str, &str)] = &[
     ("lab/workload", "ensemble"),
     ("lab/cluster", "trace ensemble"),
     ("lab/fault", ""),
-    ("lab/soak", "workload fault"),
+    ("lab/soak", "ensemble workload fault"),
     ("lab/bench", "ensemble fault"),
     ("lab/compare", "trace ensemble fault"),
     ("lab/rehearse", "ensemble fault compare"),

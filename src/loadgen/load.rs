@@ -84,7 +84,7 @@ impl Session {
             backlog: VecDeque::new(),
             last_sent: 0,
             // Java's client also pings after a third of the timeout.
-            ping_after: u64::try_from(open.timeout_ms).unwrap_or(0) * 1_000_000 / 3,
+            ping_after: u64::try_from(open.granted.timeout_ms).unwrap_or(0) * 1_000_000 / 3,
             wants_write: false,
             is_lost: false,
         }

@@ -13,7 +13,7 @@ use super::load::CpuMeter;
 use super::outcome::Outcome;
 use super::poller::{Poller, SLEEP_NANOS_MAX};
 use super::sessions::{OpenSession, close_sessions};
-use crate::client::{Endpoint, frame};
+use crate::client::{Endpoint, frame, resume_request};
 use crate::jute::{Input, Jute};
 use crate::proto::messages::ConnectResponse;
 
@@ -50,8 +50,10 @@ impl ReconnectWorker {
         slots: &mut Vec<SessionSlot>,
         outcome: &mut Outcome,
     ) -> io::Result<()> {
+        let resume =
+            |it: &ConnectResponse| resume_request(it.session_id, &it.passwd, it.timeout_ms);
         let requests =
-            Vec::from_iter(self.sessions.iter().map(|one| frame(&one.resume.to_bytes())));
+            Vec::from_iter(self.sessions.iter().map(|one| frame(&resume(&one.granted).to_bytes())));
         for session in &self.sessions {
             // As if the client's machine were gone: a reset, and no port that has to wait.
             SockRef::from(session.link.stream()).set_linger(Some(Duration::ZERO))?;

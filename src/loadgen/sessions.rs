@@ -9,11 +9,10 @@ use anyhow::{Context, ensure};
 use super::link::{Link, Received, Scratch, reply_xid_and_err};
 use crate::client::{
     Endpoint, SET_WATCHES_XID, SaslExchange, frame, new_session_request, request_frame,
-    resume_request,
 };
 use crate::common::os::file_limit;
 use crate::jute::{Input, Jute};
-use crate::proto::messages::{ConnectRequest, ConnectResponse, SetWatches};
+use crate::proto::messages::{ConnectResponse, SetWatches};
 use crate::proto::{OpCode, SessionId, Zxid};
 
 /// The number of sessions to open at once: below the default backlog of 50 of Java's server.
@@ -29,10 +28,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct OpenSession {
     /// Its connection, blocking, with a read timeout.
     pub link: Link,
-    /// The timeout that the server granted.
-    pub timeout_ms: i32,
-    /// The connect request with which its client comes back.
-    pub resume: ConnectRequest,
+    /// The answer to its connect request.
+    pub granted: ConnectResponse,
 }
 
 /// Raises the limit of open files to the system's maximum, because many sessions need many.
@@ -66,9 +63,7 @@ pub fn open_sessions(
             ensure!(response.session_id != SessionId(0), "the server refused a session");
             authenticate(&mut link, server, &mut scratch)
                 .with_context(|| format!("authenticating session {}", sessions.len()))?;
-            let ConnectResponse { timeout_ms, session_id, passwd, .. } = response;
-            let resume = resume_request(session_id, &passwd, timeout_ms);
-            sessions.push(OpenSession { link, timeout_ms, resume });
+            sessions.push(OpenSession { link, granted: response });
         }
     }
     Ok(sessions)

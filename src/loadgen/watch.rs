@@ -75,7 +75,8 @@ impl WatchWorker {
     /// Runs until the end of the measured time, then closes the sessions.
     pub fn run(self, control: &Control) -> Outcome {
         let window = if self.mode == WatchMode::OneShot { 1 } else { self.window.max(1) };
-        let ping_interval_ns = u64::from(self.setter.timeout_ms.unsigned_abs()) * 1_000_000 / 3;
+        let ping_interval_ns =
+            u64::from(self.setter.granted.timeout_ms.unsigned_abs()) * 1_000_000 / 3;
         let sessions = std::iter::once(self.setter).chain(self.watchers);
         let links: Vec<Link> = sessions.map(|session| session.link).collect();
         let poller = match Poller::new() {

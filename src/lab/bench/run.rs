@@ -310,7 +310,7 @@ fn measure_idle(
     let machine_after = machine_available_kb();
     let watched =
         setup.map(|setup| watch_all(load, setup, args.watches, &mut sessions)).transpose()?;
-    let granted_ms = sessions.iter().map(|session| session.timeout_ms).min().unwrap_or(1);
+    let granted_ms = sessions.iter().map(|it| it.granted.timeout_ms).min().unwrap_or(1);
     let interval_ms =
         args.ping_interval.unwrap_or_else(|| u64::try_from(granted_ms / 3).unwrap_or(1).max(1));
     let workers = deal(sessions, load.threads)

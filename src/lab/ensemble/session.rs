@@ -1,22 +1,110 @@
-//! A session that moves to the next server when its connection breaks, as any client's does.
+//! A session that outlives its connections, as any client's does.
+//!
+//! [`Session`] has the rules. Clients that choose their servers themselves, or do not wait for each
+//! answer, drive it with their own connections. All others have a [`MovingSession`].
 
 use std::time::Duration;
 
-use crate::client::{ClientError, Endpoint, SessionCredentials, ZooKeeper};
+use crate::client::{
+    ClientError, Endpoint, NO_SESSION, SessionCredentials, ToEndpoint, ZooKeeper, resume_request,
+};
 use crate::proto::Zxid;
+use crate::proto::messages::{ConnectRequest, ConnectResponse};
 
+const UNOPENED: SessionCredentials =
+    SessionCredentials { id: NO_SESSION, passwd: [0; 16], last_xid: 0 };
+
+/// What a client takes from one connection to the next.
+#[derive(Debug, Clone, Copy)]
+pub struct Session {
+    pub credentials: SessionCredentials,
+    pub last_zxid: Zxid,
+    /// The timeout that it asks for.
+    pub asked_ms: i32,
+    /// The one that it has got last.
+    pub timeout: Duration,
+}
+
+impl Session {
+    /// One that the next handshake opens.
+    pub fn new(asked_ms: i32) -> Session {
+        let timeout = Duration::from_millis(asked_ms.unsigned_abs().into());
+        Session { credentials: UNOPENED, last_zxid: Zxid(0), asked_ms, timeout }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.credentials.id != NO_SESSION
+    }
+
+    /// The request that opens or resumes it.
+    pub fn request(&self) -> ConnectRequest {
+        let request = resume_request(self.credentials.id, &self.credentials.passwd, self.asked_ms);
+        ConnectRequest { last_zxid_seen: self.last_zxid, ..request }
+    }
+
+    /// Takes the answer to that. After an expiry it is not open.
+    pub fn accept(&mut self, response: &ConnectResponse) {
+        if response.session_id == NO_SESSION || response.timeout_ms <= 0 {
+            return self.end();
+        }
+        self.credentials.id = response.session_id;
+        self.credentials.passwd = response.passwd;
+        self.timeout = Duration::from_millis(response.timeout_ms.unsigned_abs().into());
+    }
+
+    /// Makes that handshake. After an expiry it is as new, since the servers may have lost their data.
+    pub fn connect(
+        &mut self,
+        server: impl ToEndpoint,
+        timeout: Duration,
+    ) -> Result<ZooKeeper, ClientError> {
+        let Session { credentials, last_zxid, asked_ms, .. } = *self;
+        let connected = ZooKeeper::reattach(server, asked_ms, &credentials, last_zxid, timeout);
+        match &connected {
+            Ok(zk) => self.accept(zk.connect_response()),
+            Err(ClientError::SessionExpired) => *self = Session::new(asked_ms),
+            Err(_) => {}
+        }
+        connected
+    }
+
+    /// Drops a connection. The next one continues its count of requests.
+    pub fn leave(&mut self, zk: ZooKeeper) {
+        self.credentials = zk.credentials();
+        self.see(zk.last_zxid());
+    }
+
+    /// Notes the zxid of a reply.
+    pub fn see(&mut self, zxid: Zxid) {
+        self.last_zxid = self.last_zxid.max(zxid);
+    }
+
+    /// Lets the next handshake open another session, which does not go back in time.
+    pub fn end(&mut self) {
+        self.credentials = UNOPENED;
+    }
+
+    /// The silence after which Java's client leaves a server.
+    pub fn read_timeout(&self) -> Duration {
+        self.timeout * 2 / 3
+    }
+
+    /// The time that it gives each of so many servers for a handshake.
+    pub fn connect_timeout(&self, servers: usize) -> Duration {
+        self.timeout / servers as u32
+    }
+}
+
+/// A session that moves to the next server when its connection breaks.
 pub struct MovingSession {
     /// Never empty. An open connection stays when they change.
     pub servers: Vec<Endpoint>,
     /// Counts the servers that it has left.
     index: usize,
-    session_timeout_ms: i32,
+    session: Session,
     /// The time to wait for a connection or an answer.
     timeout: Duration,
     connection: Option<ZooKeeper>,
-    /// `None` before the first connection has broken, and after an expiry.
-    credentials: Option<SessionCredentials>,
-    last_zxid: Zxid,
 }
 
 impl MovingSession {
@@ -27,14 +115,13 @@ impl MovingSession {
         timeout: Duration,
     ) -> MovingSession {
         assert!(!servers.is_empty(), "a session needs a server");
+        let session = Session::new(session_timeout_ms);
         MovingSession {
             servers: servers.to_vec(),
             index: first,
-            session_timeout_ms,
+            session,
             timeout,
             connection: None,
-            credentials: None,
-            last_zxid: Zxid(0),
         }
     }
 
@@ -46,10 +133,12 @@ impl MovingSession {
     ) -> Result<T, ClientError> {
         let mut zk = match self.connection.take() {
             Some(zk) => zk,
-            None => self.connect().inspect_err(|_| self.index += 1)?,
+            None => {
+                let server = self.server().clone();
+                self.session.connect(server, self.timeout).inspect_err(|_| self.index += 1)?
+            }
         };
         let result = request(&mut zk);
-        self.last_zxid = self.last_zxid.max(zk.last_zxid());
         self.connection = Some(zk);
         if result.as_ref().is_err_and(|error| error.code().is_none()) {
             self.leave_server();
@@ -60,8 +149,7 @@ impl MovingSession {
     /// Drops the connection, if there is one, so that the next call goes to the next server.
     pub fn leave_server(&mut self) {
         if let Some(zk) = self.connection.take() {
-            // The next connection continues the count of requests from here.
-            self.credentials = Some(zk.credentials());
+            self.session.leave(zk);
             self.index += 1;
         }
     }
@@ -70,20 +158,6 @@ impl MovingSession {
     #[expect(clippy::indexing_slicing, reason = "the remainder is in bounds")]
     pub fn server(&self) -> &Endpoint {
         &self.servers[self.index % self.servers.len()]
-    }
-
-    fn connect(&mut self) -> Result<ZooKeeper, ClientError> {
-        let server = self.server();
-        let timeout_ms = self.session_timeout_ms;
-        let Some(session) = &self.credentials else {
-            return ZooKeeper::connect(server, timeout_ms, self.timeout);
-        };
-        let result = ZooKeeper::reattach(server, timeout_ms, session, self.last_zxid, self.timeout);
-        if matches!(result, Err(ClientError::SessionExpired)) {
-            self.credentials = None;
-            self.last_zxid = Zxid(0);
-        }
-        result
     }
 
     pub fn close(&mut self) {

@@ -8,6 +8,7 @@ use super::error::{Result, failed, setup};
 use crate::client::{ClientError, ZooKeeper, four_letter_word};
 use crate::common::sync::stop_signal::StopSignal;
 use crate::common::thread::{self, STACK_BYTES};
+use crate::ensemble::session::Session;
 use crate::proto::messages::CreateRequest;
 use crate::proto::multi::MultiOp;
 use crate::proto::{Acl, CreateMode};
@@ -96,15 +97,15 @@ fn move_session(
     closes: bool,
     count: &mut usize,
 ) -> std::result::Result<(), ClientError> {
-    let mut session: Option<ZooKeeper> = None;
-    for server in servers.take(MOVES_PER_SESSION) {
-        let mut zk = match session.take().map(|old| (old.credentials(), old.last_zxid())) {
-            None => ZooKeeper::connect(server, timeout_ms, timeout)?,
-            Some((old, zxid)) => ZooKeeper::reattach(server, timeout_ms, &old, zxid, timeout)?,
-        };
+    let mut session = Session::new(timeout_ms);
+    for (server, number) in servers.take(MOVES_PER_SESSION).zip(1..) {
+        let mut zk = session.connect(server, timeout)?;
         zk.get("/ballast", true)?;
         *count += 1;
-        session = Some(zk);
+        if closes && number == MOVES_PER_SESSION {
+            return zk.close();
+        }
+        session.leave(zk);
     }
-    session.filter(|_| closes).map_or(Ok(()), ZooKeeper::close)
+    Ok(())
 }

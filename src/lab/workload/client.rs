@@ -10,7 +10,6 @@ use super::connection::Shared;
 use super::history::{Log, Request};
 use super::plan::{CONTAINED, CONTAINER, EPHEMERALS, PAIR, PARENTS, QUEUE, REGISTERS, SLOTS};
 use super::session::Session;
-use crate::client::NO_SESSION;
 use crate::common::split_mix::SplitMix64;
 use crate::common::sync::stop_signal::StopSignal;
 use crate::proto::{CreateMode, Zxid};
@@ -45,13 +44,13 @@ impl Client {
 
     pub(super) fn run(mut self, is_abandoned: &AtomicBool) -> Log {
         // Moves and ends of sessions come by the clock, so that they do not depend on the pause.
-        let mut next_change = self.random.up_to(self.session.timeout);
+        let mut next_change = self.random.up_to(self.session.current.timeout);
         while !self.stop.is_stopped() {
             if self.session.connection.is_none() {
                 self.reconnect();
             } else if self.session.recorder.now() >= next_change {
                 self.change_session();
-                let time = self.session.timeout.max(self.shared.plan.pause * 10);
+                let time = self.session.current.timeout.max(self.shared.plan.pause * 10);
                 next_change = self.session.recorder.now() + self.random.up_to(time);
             } else {
                 let requests = self.requests();
@@ -82,13 +81,15 @@ impl Client {
         if self.shared.plan.has_read_only_servers && self.random.is_one_in(3) {
             self.visit_read_only(server);
         }
-        let most = self.session.timeout / 4 / self.shared.plan.servers.len() as u32;
+        let most = self.session.current.timeout / 4 / self.shared.plan.servers.len() as u32;
         self.stop.wait_for(Duration::from_millis(5) + self.random.up_to(most));
     }
 
     /// A read-only server refuses the sessions of the ensemble, so the visit has its own.
     fn visit_read_only(&mut self, server: SocketAddr) {
-        let (state, timeout) = (mem::take(&mut self.session.state), self.session.timeout);
+        let state = mem::take(&mut self.session.state);
+        let mut own = self.session.current;
+        self.session.current.end();
         self.session.is_patient = false;
         self.session.connect(server, true);
         if self.session.connection.as_ref().is_some_and(|open| open.is_read_only) {
@@ -96,7 +97,9 @@ impl Client {
             self.session.call(requests);
         }
         self.session.close();
-        (self.session.state, self.session.timeout) = (state, timeout);
+        own.see(self.session.current.last_zxid);
+        self.session.current = own;
+        self.session.state = state;
     }
 
     /// Sends only pings for this time.
@@ -112,7 +115,7 @@ impl Client {
     }
 
     fn change_session(&mut self) {
-        let timeout = self.session.timeout;
+        let timeout = self.session.current.timeout;
         match self.random.below(12) {
             0 | 1 => self.session.close(),
             2 => {
@@ -144,7 +147,7 @@ impl Client {
 
     fn prove_alive_and_close(&mut self) {
         for _ in 0..=self.shared.plan.servers.len() {
-            if self.session.state.id == NO_SESSION {
+            if !self.session.current.is_open() {
                 return;
             }
             // Of all writes, only this one needs a live session if servers have local sessions.

@@ -124,7 +124,7 @@ impl Round {
             {
                 break;
             }
-            client.idle(client.session.timeout / 8);
+            client.idle(client.session.current.timeout / 8);
         }
         client.session.close();
         client.session.recorder.log

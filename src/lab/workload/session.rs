@@ -10,10 +10,11 @@ use super::connection::{Connection, Received, Recorder, Shared};
 use super::history::{Answer, Log, Node, Request, Watch};
 use super::plan::PAIR_PARENT;
 use super::records;
-use crate::client::{ClientError, NO_SESSION, RawConnection, new_session_request};
+use crate::client::{ClientError, NO_SESSION, RawConnection};
+use crate::ensemble::session;
 use crate::jute::Jute;
 use crate::proto::messages::{SetWatches, SetWatches2};
-use crate::proto::{Code, OpCode, SessionId, Zxid};
+use crate::proto::{Code, OpCode, Zxid};
 
 /// One read waits for this part of the timeout. It is fixed, which saves system calls.
 const READS_PER_TIMEOUT: u32 = 12;
@@ -21,8 +22,6 @@ const READS_PER_TIMEOUT: u32 = 12;
 /// What ends with a session.
 #[derive(Default)]
 pub(super) struct State {
-    pub id: SessionId,
-    password: [u8; 16],
     watches: BTreeMap<String, Watch>,
     has_persistent_watch: bool,
     pub ephemerals: usize,
@@ -33,11 +32,10 @@ pub(super) struct Session {
     pub recorder: Recorder,
     pub state: State,
     pub connection: Option<Connection>,
-    pub timeout: Duration,
+    /// Its last zxid outlasts sessions, so that the client never goes back in time.
+    pub current: session::Session,
     /// Waits for replies longer than Java's client, and so stays with a server whose disk is slow.
     pub is_patient: bool,
-    /// It outlasts sessions, so that the client never goes back in time.
-    last_zxid: Zxid,
     /// The latest reply about each node that is never deleted.
     pub seen: BTreeMap<String, Node>,
     connections: u32,
@@ -45,33 +43,34 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(shared: &Arc<Shared>, client: usize, last_zxid: Zxid) -> Session {
+        let asked_ms = shared.plan.session_timeout.as_millis().try_into().unwrap_or(i32::MAX);
         Session {
             recorder: Recorder { shared: shared.clone(), client, log: Log::default(), frames: 0 },
             state: State::default(),
             connection: None,
-            timeout: shared.plan.session_timeout,
+            current: session::Session { last_zxid, ..session::Session::new(asked_ms) },
             is_patient: false,
-            last_zxid,
             seen: BTreeMap::new(),
             connections: 0,
         }
     }
 
     fn read_timeout(&self) -> Duration {
-        if self.is_patient { self.timeout * 2 } else { self.timeout * 2 / 3 }
+        if self.is_patient { self.current.timeout * 2 } else { self.current.read_timeout() }
     }
 
     /// Resumes the session on `server`, or opens one if there is none. True if that worked.
     pub(super) fn connect(&mut self, server: SocketAddr, allows_read_only: bool) -> bool {
         self.connection = None;
-        let Ok(raw) = RawConnection::connect(server, self.timeout / 4) else { return false };
+        let timeout = self.current.timeout;
+        let Ok(raw) = RawConnection::connect(server, timeout / 4) else { return false };
         self.connections += 1;
         let now = self.recorder.now();
         let mut connection = Connection {
             raw,
             number: self.connections,
             server,
-            session: self.state.id,
+            session: self.current.credentials.id,
             is_read_only: false,
             is_after_move: false,
             in_flight: VecDeque::new(),
@@ -79,7 +78,7 @@ impl Session {
             last_heard: now,
         };
         let code = self.handshake(&mut connection, allows_read_only);
-        let request = Request::Connect { timeout: self.timeout };
+        let request = Request::Connect { timeout: self.current.timeout };
         let mut op = connection.operation(self.recorder.client, request);
         let (at, position) = (self.recorder.now(), self.recorder.next_position());
         op.answer =
@@ -89,10 +88,11 @@ impl Session {
         }
         if code == Some(Code::SessionExpired) {
             self.state = State::default();
+            self.current.end();
         }
         connection.last_heard = at;
         if code == Some(Code::Ok)
-            && connection.raw.set_timeout(self.timeout / READS_PER_TIMEOUT).is_ok()
+            && connection.raw.set_timeout(self.current.timeout / READS_PER_TIMEOUT).is_ok()
             && self.set_watches(&mut connection)
         {
             self.connection = Some(connection);
@@ -102,27 +102,25 @@ impl Session {
 
     fn handshake(&mut self, connection: &mut Connection, allows_read_only: bool) -> Option<Code> {
         let asked = self.recorder.shared.plan.session_timeout;
-        let mut request = new_session_request(asked.as_millis().try_into().unwrap_or(i32::MAX));
-        request.last_zxid_seen = if allows_read_only { Zxid(0) } else { self.last_zxid };
-        request.session_id = self.state.id;
-        request.passwd = Some(self.state.password.as_slice().into());
+        let mut request = self.current.request();
+        if allows_read_only {
+            request.last_zxid_seen = Zxid(0);
+        }
         request.read_only = Some(allows_read_only);
-        let wait = if self.is_patient { self.timeout * 2 } else { self.timeout / 3 };
+        let wait =
+            if self.is_patient { self.current.timeout * 2 } else { self.current.timeout / 3 };
         connection.raw.set_timeout(wait).ok()?;
-        let problem = match connection.raw.handshake(&request) {
-            Ok(response) if response.session_id == NO_SESSION || response.timeout_ms <= 0 => {
-                return Some(Code::SessionExpired);
-            }
+        let mut granted = self.current;
+        let problem = match connection.raw.handshake(&request).inspect(|it| granted.accept(it)) {
+            Ok(_) if !granted.is_open() => return Some(Code::SessionExpired),
             Ok(response)
-                if ![NO_SESSION, response.session_id].contains(&self.state.id)
+                if ![NO_SESSION, response.session_id].contains(&request.session_id)
                     || (response.read_only == Some(true) && !allows_read_only) =>
             {
                 format!("{response:?}")
             }
             Ok(response) => {
-                self.state.id = response.session_id;
-                self.state.password = response.passwd;
-                self.timeout = Duration::from_millis(response.timeout_ms.unsigned_abs().into());
+                self.current = granted;
                 connection.session = response.session_id;
                 connection.is_read_only = response.read_only == Some(true);
                 return Some(Code::Ok);
@@ -143,7 +141,7 @@ impl Session {
         };
         let (data_watches, exist_watches, child_watches) =
             (paths(Watch::Data), paths(Watch::Creation), paths(Watch::Children));
-        let relative_zxid = self.last_zxid;
+        let relative_zxid = self.current.last_zxid;
         let record = if state.has_persistent_watch {
             let record = SetWatches2 {
                 relative_zxid,
@@ -187,14 +185,15 @@ impl Session {
 
     /// Whether a sleep of this length delays no ping by much.
     pub(super) fn can_sleep(&self, time: Duration) -> bool {
-        time <= self.timeout / READS_PER_TIMEOUT
+        time <= self.current.timeout / READS_PER_TIMEOUT
     }
 
     /// Pings if that is due, and waits a short time for one frame.
     pub(super) fn listen(&mut self) {
         let (now, read_timeout) = (self.recorder.now(), self.read_timeout());
         // With the wait of one read this makes a third of the timeout.
-        if self.connection.as_ref().is_some_and(|open| now >= open.last_sent + self.timeout / 4) {
+        let idle_max = self.current.timeout / 4;
+        if self.connection.as_ref().is_some_and(|open| now >= open.last_sent + idle_max) {
             self.send(vec![Request::Ping]);
         }
         let Some(connection) = &mut self.connection else { return };
@@ -207,7 +206,7 @@ impl Session {
             }
             Received::Reply(op) => {
                 if let Some(answer) = op.observation() {
-                    self.last_zxid = self.last_zxid.max(answer.zxid);
+                    self.current.see(answer.zxid);
                     if let Some((path, watch)) = op.request.watch(answer.code) {
                         self.state.watches.insert(path.to_owned(), watch);
                     }
@@ -245,5 +244,6 @@ impl Session {
         self.call(vec![Request::Close]);
         self.connection = None;
         self.state = State::default();
+        self.current.end();
     }
 }

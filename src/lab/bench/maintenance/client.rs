@@ -8,6 +8,7 @@ use anyhow::{Context, ensure};
 
 use super::tally::Tally;
 use crate::client::{EVENT_XID, Endpoint, SET_WATCHES_XID, frame, request_frame};
+use crate::ensemble::session::Session;
 use crate::jute::{Input, Jute};
 use crate::loadgen::connect::connect;
 use crate::loadgen::link::{Link, Received, Scratch};
@@ -15,10 +16,9 @@ use crate::loadgen::outcome::Outcome;
 use crate::loadgen::poller::Poller;
 use crate::loadgen::sessions::OpenSession;
 use crate::proto::messages::{
-    ConnectRequest, ConnectResponse, GetDataRequest, GetDataResponse, ReplyHeader, SetDataRequest,
-    SetWatches,
+    ConnectResponse, GetDataRequest, GetDataResponse, ReplyHeader, SetDataRequest, SetWatches,
 };
-use crate::proto::{OpCode, SessionId, Zxid};
+use crate::proto::{OpCode, Zxid};
 
 /// What all clients share.
 pub(super) struct Shared<'a> {
@@ -45,10 +45,8 @@ enum Asked {
 
 pub(super) struct Client {
     index: usize,
-    /// The request that resumes the session, with the last zxid that the client has seen. `None`
-    /// once the session has expired.
-    resume: Option<ConnectRequest>,
-    timeout_ns: u64,
+    /// The client stays away once it has expired.
+    session: Session,
     /// The index of the server of the current or last connection.
     server: usize,
     attempts: usize,
@@ -70,20 +68,21 @@ impl Client {
     /// Takes over the session with this index, and sets its watch.
     pub(super) fn new(
         index: usize,
-        session: OpenSession,
+        open: OpenSession,
         write: &SetDataRequest,
         watched_path: String,
         shared: &mut Shared<'_>,
     ) -> io::Result<Client> {
-        session.link.stream().set_nonblocking(true)?;
-        shared.poller.add(session.link.stream(), index, true)?;
+        open.link.stream().set_nonblocking(true)?;
+        shared.poller.add(open.link.stream(), index, true)?;
+        let mut session = Session::new(open.granted.timeout_ms);
+        session.accept(&open.granted);
         let mut client = Client {
             index,
-            resume: Some(session.resume),
-            timeout_ns: u64::from(session.timeout_ms.unsigned_abs()) * 1_000_000,
+            session,
             server: index % shared.servers.len(),
             attempts: 0,
-            link: Some(session.link),
+            link: Some(open.link),
             awaits_room: true,
             last_xid: 0,
             in_flight: VecDeque::new(),
@@ -98,7 +97,7 @@ impl Client {
 
     /// Whether the client has a session, and no server that has accepted it.
     pub(super) fn is_away(&self) -> bool {
-        self.resume.is_some() && !self.is_connected()
+        self.session.is_open() && !self.is_connected()
     }
 
     fn is_connected(&self) -> bool {
@@ -112,10 +111,9 @@ impl Client {
 
     /// Sends the next request, or tries the next server.
     pub(super) fn take_turn(&mut self, is_write: bool, now_ns: u64, shared: &mut Shared<'_>) {
-        // The timeouts of Java's client.
         let timeout_ns = match self.is_connected() {
-            true => self.timeout_ns * 2 / 3,
-            false => self.timeout_ns / shared.servers.len() as u64,
+            true => self.session.read_timeout().as_nanos() as u64,
+            false => self.session.connect_timeout(shared.servers.len()).as_nanos() as u64,
         };
         if self.in_flight.front().is_some_and(|(.., sent_ns)| now_ns - sent_ns > timeout_ns) {
             self.disconnect(shared);
@@ -123,7 +121,7 @@ impl Client {
         self.has_queued_write |= is_write && !self.is_connected();
         if self.is_connected() {
             self.ask(if is_write { Asked::Write } else { Asked::Read }, now_ns);
-        } else if self.link.is_none() && self.resume.is_some() {
+        } else if self.link.is_none() && self.session.is_open() {
             // A refusal leaves the client without a link, until its next turn.
             self.link = self.connect(shared).ok();
             self.ask(Asked::Session, now_ns);
@@ -170,9 +168,7 @@ impl Client {
         }
         let (asked, xid, sent_ns) = self.in_flight.pop_front().context("a reply to nothing")?;
         ensure!(header.xid == xid, "a reply with xid {} in place of {xid}", header.xid);
-        if let Some(resume) = &mut self.resume {
-            resume.last_zxid_seen = resume.last_zxid_seen.max(header.zxid);
-        }
+        self.session.see(header.zxid);
         if header.err != 0 {
             shared.tally.errors += 1;
             shared.outcome.error(header.err);
@@ -204,12 +200,11 @@ impl Client {
     }
 
     fn resume_session(&mut self, response: &ConnectResponse, now_ns: u64, shared: &mut Shared<'_>) {
-        if response.session_id == SessionId(0) {
+        self.session.accept(response);
+        if !self.session.is_open() {
             shared.tally.errors += 1;
             shared.outcome.lost(&"session expired");
-            self.disconnect(shared);
-            self.resume = None;
-            return;
+            return self.disconnect(shared);
         }
         self.in_flight.clear();
         let has_watch = self.watched_version.is_some();
@@ -221,19 +216,19 @@ impl Client {
 
     /// Queues a request, if there is a connection.
     fn ask(&mut self, asked: Asked, now_ns: u64) {
-        let (Some(link), Some(resume)) = (&mut self.link, &self.resume) else { return };
+        let Some(link) = &mut self.link else { return };
         self.last_xid = self.last_xid.wrapping_add(1).max(1);
         let xid = if asked == Asked::SetWatches { SET_WATCHES_XID } else { self.last_xid };
         let path = self.watched_path.clone();
         link.out().extend(match asked {
-            Asked::Session => frame(&resume.to_bytes()),
+            Asked::Session => frame(&self.session.request().to_bytes()),
             Asked::Write => request_frame(xid, OpCode::SetData.as_i32(), &self.write),
             Asked::Read | Asked::Watch => {
                 let record = GetDataRequest { path, watch: asked == Asked::Watch };
                 request_frame(xid, OpCode::GetData.as_i32(), &record.to_bytes())
             }
             Asked::SetWatches => {
-                let record = set_watches(resume.last_zxid_seen, path);
+                let record = set_watches(self.session.last_zxid, path);
                 request_frame(xid, OpCode::SetWatches.as_i32(), &record.to_bytes())
             }
         });

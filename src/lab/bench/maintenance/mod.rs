@@ -130,7 +130,7 @@ impl<'a> Load<'a> {
         let count = u64::from(args.sessions);
         let turn_ns = nanos(0.5 / args.rate)?.max(1);
         let sessions = open_sessions(servers, args.sessions as usize, args.session_timeout)?;
-        let granted_ms = sessions.iter().map(|session| session.timeout_ms).min().unwrap_or(0);
+        let granted_ms = sessions.iter().map(|it| it.granted.timeout_ms).min().unwrap_or(0);
         ensure!(
             turn_ns.saturating_mul(3 * count) <= nanos(f64::from(granted_ms) / 1000.0)?,
             "--rate is too low to keep sessions of {granted_ms} ms alive"

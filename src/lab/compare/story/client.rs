@@ -10,14 +10,12 @@ use super::connection::Connection;
 use super::event::{CONNECTED, DISCONNECTED, EXPIRED, Event, EventPattern, sort_deletions};
 use super::request::{Call, ClientCommand};
 use super::writer;
-use crate::client::{
-    ClientError, Reply, SET_WATCHES_XID, ZooKeeper, new_session_request, resume_request,
-};
+use crate::client::{ClientError, Reply, SET_WATCHES_XID, ZooKeeper, new_session_request};
 use crate::compare::script::Request;
-use crate::ensemble::tree;
+use crate::ensemble::{session, tree};
 use crate::jute::Jute;
 use crate::proto::messages::ConnectRequest;
-use crate::proto::{AddWatchMode, Code, OpCode, SessionId, WatcherType, Zxid};
+use crate::proto::{AddWatchMode, Code, OpCode, SessionId, WatcherType};
 use crate::shell::watch_manager::{Change, Registration, WatchKind, WatchManager};
 
 /// Such a session outlasts the story, also without pings.
@@ -49,14 +47,11 @@ pub(super) struct Client {
 }
 
 struct Session {
-    id: SessionId,
-    passwd: [u8; 16],
+    state: session::Session,
     /// Whether it is resumed after the end of a connection.
     is_lasting: bool,
     /// Whether it has ever asked for a watch.
     has_watched: bool,
-    last_xid: i32,
-    last_zxid: Zxid,
     logins: Vec<Request>,
     watches: WatchManager,
 }
@@ -111,13 +106,12 @@ impl Client {
     fn open(&mut self, server: u16, addr: SocketAddr) -> Result<()> {
         let zk = open(addr, self.session_timeout_ms, self.timeout)?;
         self.session_id = Some(zk.session_id());
+        let mut state = session::Session::new(self.session_timeout_ms);
+        state.accept(zk.connect_response());
         self.session = Some(Session {
-            id: zk.session_id(),
-            passwd: zk.credentials().passwd,
+            state,
             is_lasting: self.is_named,
             has_watched: false,
-            last_xid: 0,
-            last_zxid: Zxid(0),
             logins: Vec::new(),
             watches: WatchManager::default(),
         });
@@ -126,15 +120,12 @@ impl Client {
     }
 
     fn resume(&mut self, server: u16, addr: SocketAddr) -> Result<()> {
-        let session = self.session.as_ref().ok_or(ClientError::SessionExpired)?;
-        let request = ConnectRequest {
-            last_zxid_seen: session.last_zxid,
-            ..resume_request(session.id, &session.passwd, self.session_timeout_ms)
-        };
-        let zk = ZooKeeper::connect_with(addr, &request, self.timeout)?;
+        let session = self.session.as_mut().ok_or(ClientError::SessionExpired)?;
+        session.state.asked_ms = self.session_timeout_ms;
+        let zk = session.state.connect(addr, self.timeout)?;
         let connection = Connection::new(server, zk, self.timeout);
         let op = OpCode::SetWatches2.as_i32();
-        let watches = session.watches.set_again(session.last_zxid);
+        let watches = session.watches.set_again(session.state.last_zxid);
         let watches = watches.iter().map(|record| Request::Any { op, body: record.to_bytes() });
         for request in session.logins.iter().cloned().chain(watches) {
             let xid = request.fixed_xid().unwrap_or(SET_WATCHES_XID);
@@ -198,8 +189,8 @@ impl Client {
             return Ok(None);
         };
         let xid = call.request.fixed_xid().unwrap_or_else(|| {
-            session.last_xid += 1;
-            session.last_xid
+            session.state.credentials.last_xid += 1;
+            session.state.credentials.last_xid
         });
         match connection.send(xid, &call.request) {
             Err(ClientError::Timeout) => Err(ClientError::Timeout),
@@ -303,7 +294,7 @@ impl Client {
 impl Session {
     /// Remembers what a new connection needs.
     fn note(&mut self, request: &Request, reply: &Reply) {
-        self.last_zxid = self.last_zxid.max(reply.header.zxid);
+        self.state.see(reply.header.zxid);
         let is_done = reply.code() == Some(Code::Ok);
         match request {
             Request::Auth { .. } if is_done => {

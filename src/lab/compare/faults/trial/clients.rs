@@ -12,14 +12,13 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::history::{Entry, Event, Log, Role};
-use crate::client::{
-    ClientError, EVENT_XID, NO_SESSION, PING_XID, RawConnection, Reply, new_session_request,
-};
+use crate::client::{ClientError, EVENT_XID, PING_XID, Reply, ZooKeeper};
 use crate::compare::faults::run::SESSION_TIMEOUT_MS;
+use crate::ensemble::session::Session;
 use crate::jute::Jute;
 use crate::proto::messages::{
-    ConnectRequest, CreateRequest, GetChildrenRequest, GetChildrenResponse, GetDataRequest,
-    GetDataResponse, SetDataRequest,
+    CreateRequest, GetChildrenRequest, GetChildrenResponse, GetDataRequest, GetDataResponse,
+    SetDataRequest,
 };
 use crate::proto::multi::{MultiOp, MultiOperationRecord, MultiResponse, MultiResult};
 use crate::proto::{Acl, Code, CreateMode, OpCode, Zxid};
@@ -41,7 +40,7 @@ struct Client {
     index: usize,
     role: Role,
     member: u8,
-    session: ConnectRequest,
+    session: Session,
     xid: i32,
     /// The operation, and when it was sent.
     in_flight: Option<(OpCode, u64)>,
@@ -72,7 +71,7 @@ impl Clients {
             index,
             role,
             member: home,
-            session: new_session_request(SESSION_TIMEOUT_MS),
+            session: Session::new(SESSION_TIMEOUT_MS),
             xid: 0,
             in_flight: None,
             wants_lock: matches!(role, Role::Holder | Role::Dead),
@@ -111,27 +110,21 @@ impl Client {
         }
     }
 
-    fn connect(&mut self, address: SocketAddr) -> Result<RawConnection, ClientError> {
+    fn connect(&mut self, address: SocketAddr) -> Result<ZooKeeper, ClientError> {
         // A new session takes a write. With the slowest disks no client would ever get its lock.
-        let is_new = self.session.session_id == NO_SESSION;
-        let shares = if is_new { 1 } else { self.shared.servers.len() as u64 };
-        let timeout = Duration::from_millis(self.timeout_ms() / shares);
-        let mut connection = RawConnection::connect(address, timeout)?;
-        let granted = connection.handshake(&self.session)?;
-        if granted.session_id == NO_SESSION {
-            self.record(Event::Expired);
-            self.session = new_session_request(SESSION_TIMEOUT_MS);
-            return Err(ClientError::SessionExpired);
+        let shares = if self.session.is_open() { self.shared.servers.len() } else { 1 };
+        let connected = self.session.connect(address, self.session.connect_timeout(shares));
+        match connected {
+            Ok(_) => self.record(Event::Connected { timeout_ms: self.timeout_ms() }),
+            Err(ClientError::SessionExpired) => self.record(Event::Expired),
+            Err(_) => {}
         }
-        self.session.session_id = granted.session_id;
-        self.session.passwd = Some(granted.passwd.into());
-        self.session.timeout_ms = granted.timeout_ms;
-        self.record(Event::Connected { timeout_ms: self.timeout_ms() });
-        Ok(connection)
+        connected
     }
 
     /// Uses a connection until it fails, or until the client dies.
-    fn converse(&mut self, mut connection: RawConnection) -> Result<(), ClientError> {
+    fn converse(&mut self, mut zk: ZooKeeper) -> Result<(), ClientError> {
+        let connection = zk.raw();
         let began_ms = self.shared.now_ms();
         let (mut sent_ms, mut heard_ms, mut turn_ms) = (began_ms, began_ms, began_ms);
         while self.role != Role::Dead || self.wants_lock {
@@ -139,7 +132,7 @@ impl Client {
             let is_idle = self.role == Role::Holder && !self.wants_lock;
             let request_ms = if is_idle || self.in_flight.is_some() { u64::MAX } else { turn_ms };
             let ping_ms = sent_ms + self.timeout_ms() / 3;
-            let give_up_ms = heard_ms + self.timeout_ms() * 2 / 3;
+            let give_up_ms = heard_ms + self.session.read_timeout().as_millis() as u64;
             if now_ms >= give_up_ms {
                 return Err(ClientError::Timeout);
             } else if now_ms >= request_ms {
@@ -214,7 +207,7 @@ impl Client {
                 let asked = self.in_flight.take_if(|_| xid == self.xid);
                 let (op, sent_ms) =
                     asked.ok_or_else(|| ClientError::BadReply(format!("xid {xid}")))?;
-                self.session.last_zxid_seen = self.session.last_zxid_seen.max(reply.header.zxid);
+                self.session.see(reply.header.zxid);
                 let event = self.answer(op, sent_ms, reply).unwrap_or(Event::Error);
                 self.record(event);
             }
@@ -259,7 +252,7 @@ impl Client {
     }
 
     fn timeout_ms(&self) -> u64 {
-        self.session.timeout_ms.unsigned_abs().into()
+        self.session.timeout.as_millis() as u64
     }
 
     #[expect(clippy::indexing_slicing, reason = "`add` has put the log there")]
