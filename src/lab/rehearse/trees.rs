@@ -3,24 +3,19 @@
 //! Both get the same requests in batches, and no reply is kept but lists of children. The ACL comes
 //! first, because its stat tells how long the other replies are.
 
-use std::ops::Range;
-
 use anyhow::Context;
 
 use super::answers::{Affected, allows_everybody};
 use super::report::Findings;
 use crate::client::{Reply, ZooKeeper, request_frame};
 use crate::common::progress::Progress;
-use crate::jute::{Input, Jute};
+use crate::ensemble::tree::{self, Children, child_path};
+use crate::jute::Jute;
 use crate::proto::messages::{GetAclResponse, GetDataResponse};
 use crate::proto::{Code, OpCode, Stat, perms};
 use crate::tree::quotas::{CONFIG_NODE, PROC_ZOOKEEPER};
 
 const SIDES: [&str; 2] = ["java", "zabkeeper"];
-/// The requests of a batch fit the buffers of the sockets, so sending never waits for receiving.
-const REQUEST_BYTES: usize = 48 << 10;
-/// What a path adds to that beside its own length, for up to two requests.
-const OVERHEAD_BYTES: usize = 40;
 /// About the replies that a server has to keep at once.
 const REPLY_BYTES: usize = 4 << 20;
 const NAME_BYTES: usize = 64;
@@ -32,20 +27,20 @@ pub(super) fn compare(
     total: u64,
     lacks_config_node: bool,
 ) -> anyhow::Result<(Findings, Affected)> {
-    let mut walk = Walk {
+    let mut comparison = Comparison {
         sessions,
         lacks_config_node,
-        left: Vec::new(),
+        common: Vec::new(),
         tally: Tally::default(),
         affected: Affected::default(),
     };
-    let (mut progress, mut batch) = (Progress::of_nodes(total), vec!["/".to_owned()]);
-    while !batch.is_empty() {
-        walk.compare(batch)?;
-        progress.advance(walk.tally.znodes);
-        batch = walk.next_batch();
-    }
-    Ok((walk.tally.findings(), walk.affected))
+    let mut progress = Progress::of_nodes(total);
+    tree::walk("/", |batch| {
+        comparison.compare(batch)?;
+        progress.advance(comparison.tally.znodes);
+        anyhow::Ok(std::mem::take(&mut comparison.common))
+    })?;
+    Ok((comparison.tally.findings(), comparison.affected))
 }
 
 #[derive(Default)]
@@ -94,32 +89,16 @@ impl Tally {
     }
 }
 
-struct Walk<'a> {
+struct Comparison<'a> {
     sessions: [&'a mut ZooKeeper; 2],
     lacks_config_node: bool,
-    /// Parents, each with the children that both sides have and that are still to be compared.
-    left: Vec<(String, Names)>,
+    /// The children that both sides have, of the znodes in this batch.
+    common: Vec<Children>,
     tally: Tally,
     affected: Affected,
 }
 
-impl Walk<'_> {
-    fn next_batch(&mut self) -> Vec<String> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while bytes < REQUEST_BYTES
-            && let Some((parent, names)) = self.left.last_mut()
-        {
-            let Some(range) = names.ranges.pop() else {
-                self.left.pop();
-                continue;
-            };
-            let path = child_path(parent, name_at(&names.reply, &range));
-            bytes += 2 * path.len() + OVERHEAD_BYTES;
-            batch.push(path);
-        }
-        batch
-    }
-
+impl Comparison<'_> {
     fn compare(&mut self, paths: Vec<String>) -> anyhow::Result<()> {
         self.send(paths.iter().map(|path| (OpCode::GetAcl, path.as_str())))?;
         let (mut groups, mut group, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -156,7 +135,7 @@ impl Walk<'_> {
             let Some([java, ours]) = self.receive(path)? else { continue };
             let data = |reply: &Reply| reply.decode::<GetDataResponse>().map(|it| it.data);
             if *op == OpCode::GetChildren {
-                self.compare_children(path, Names::sorted(java.body)?, &Names::sorted(ours.body)?);
+                self.compare_children(path, Children::of(path, java)?, &Children::of(path, ours)?);
             } else if java.body != ours.body && data(&java)? != data(&ours)? {
                 self.tally.differs(path, "the data differ");
             }
@@ -164,16 +143,15 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn compare_children(&mut self, parent: &str, mut java: Names, ours: &Names) {
+    fn compare_children(&mut self, parent: &str, mut java: Children, ours: &Children) {
         let mut only = |side: &str, name: &[u8]| {
             let path = child_path(parent, name);
             if !(self.lacks_config_node && path == CONFIG_NODE) {
                 self.tally.differs(&path, &format!("only {side} has it"));
             }
         };
-        let mut others = ours.ranges.iter().map(|range| name_at(&ours.reply, range)).peekable();
-        java.ranges.retain(|range| {
-            let name = name_at(&java.reply, range);
+        let mut others = ours.names().peekable();
+        java.retain(|name| {
             while let Some(other) = others.next_if(|other| *other < name) {
                 only("zabkeeper", other);
             }
@@ -184,7 +162,7 @@ impl Walk<'_> {
             is_common
         });
         others.for_each(|other| only("zabkeeper", other));
-        self.left.push((parent.to_owned(), java));
+        self.common.push(java);
     }
 
     fn send<'p>(
@@ -230,32 +208,4 @@ fn fields(a: &Stat, b: &Stat) -> String {
         ("numChildren", a.num_children != b.num_children),
     ];
     Vec::from_iter(fields.iter().filter(|field| field.1).map(|field| field.0)).join(", ")
-}
-
-/// The names stay in the reply, because a million strings would take several times its memory.
-struct Names {
-    reply: Vec<u8>,
-    ranges: Vec<Range<u32>>,
-}
-
-impl Names {
-    fn sorted(reply: Vec<u8>) -> anyhow::Result<Names> {
-        let (mut input, mut ranges) = (Input::unbounded(&reply), Vec::new());
-        for _ in 0..input.read_count()?.unwrap_or(0) {
-            let length = input.read_bytes()?.context("a child without a name")?.len();
-            let end = reply.len() - input.rest().len();
-            ranges.push(u32::try_from(end - length)?..u32::try_from(end)?);
-        }
-        ranges.sort_unstable_by_key(|range| name_at(&reply, range));
-        Ok(Names { reply, ranges })
-    }
-}
-
-#[expect(clippy::indexing_slicing, reason = "the name was read there")]
-fn name_at<'a>(reply: &'a [u8], range: &Range<u32>) -> &'a [u8] {
-    &reply[range.start as usize..range.end as usize]
-}
-
-fn child_path(parent: &str, name: &[u8]) -> String {
-    [parent.trim_end_matches('/'), "/", &String::from_utf8_lossy(name)].concat()
 }

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use zabkeeper::client::operation;
 use zabkeeper::client::{SessionCredentials, ZooKeeper};
+use zabkeeper::ensemble::tree;
 use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::multi::MultiOp;
 use zabkeeper::proto::{Acl, CreateMode, Stat, Zxid};
 
-use crate::harness::cluster::{Cluster, ClusterSetup};
+use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::load::Load;
 use crate::harness::release::Release;
 use crate::harness::scenarios::{create, create_ephemeral, stop_and_compare};
@@ -179,10 +180,8 @@ pub fn request(path: &str) -> CreateRequest {
 /// The node `/kept` and all below it.
 pub fn read_nodes(client: &mut ZooKeeper) -> Nodes {
     client.sync("/").unwrap();
-    let (mut nodes, mut paths) = (Nodes::new(), vec![ROOT.to_owned()]);
-    while let Some(path) = paths.pop() {
-        let children = client.children(&path, false).unwrap();
-        paths.extend(children.iter().map(|name| format!("{path}/{name}")));
+    let mut nodes = Nodes::new();
+    for path in tree::paths(client, ROOT, Instant::now() + ELECTION_TIMEOUT).unwrap() {
         let (data, stat) = client.get(&path, false).unwrap();
         let acl = client.acl(&path).unwrap().0;
         nodes.insert(path, (data.map(|data| data.to_vec()), acl, stat));
