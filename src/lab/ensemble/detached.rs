@@ -127,7 +127,7 @@ impl DetachedMember {
         self.0.log_tail()
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    pub(super) fn file(&self, name: &str) -> PathBuf {
         self.0.dir.join(name)
     }
 

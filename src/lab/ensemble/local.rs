@@ -1,22 +1,27 @@
-//! `Ensemble`: members on this machine that end with this process, and the network between them.
+//! `Ensemble`: members on this machine, with their files, their processes and their roles.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::Permissions;
+use std::collections::BTreeMap;
+use std::fs::{self, Permissions};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::DerefMut;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use parking_lot::Mutex;
 use rustix::process::Signal;
 
-use super::implementation::{Implementation, QUICK_START};
-use super::member::Member;
+use super::implementation::Implementation;
+use super::member::{Member, write_myid};
+use super::node::Node;
 use super::peer::Peers;
-use super::relay::{ClientFault, Closers, Flow, RelayThread, Route, behind_relay, write_hosts};
-use super::roles::{self, ASK_TIMEOUT, Srvr};
-use crate::client::{Endpoint, Security};
+use super::process::Activity;
+use super::relay::{ClientFault, Closers, Flow, RelayThread, RouteKind, behind_relay};
+use super::roles::{self, Srvr};
+use crate::client::Security;
 use crate::common::net::reserved_port::Port;
 use crate::common::os::watchdog::Watchdog;
 use crate::proto::SessionId;
@@ -35,105 +40,138 @@ pub struct Relaying {
     /// Whether the relay records the members' messages.
     pub is_traced: bool,
     pub has_clients: bool,
+    pub when_stopped: WhenStopped,
 }
 
-/// Dropping it kills the members, and removes a temporary directory. So does the end of this process,
-/// even by a kill.
-pub struct Ensemble {
-    pub nodes: BTreeMap<u16, Node>,
+/// What becomes of a connection to a member that does not run.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum WhenStopped {
+    /// As without a relay, from the next [`Ensemble::update_routes`] on.
+    #[default]
+    Refuse,
+    Close,
+    /// The relay closes it after a moment, in which the member may start.
+    Wait,
+}
+
+/// Dropping it kills the members that are not detached, and removes a temporary directory. So does the
+/// end of this process, even by a kill. `N` is a [`Node`] with whatever else its user knows of it.
+pub struct Ensemble<N = Box<Node>> {
+    pub nodes: BTreeMap<u16, N>,
     /// The ports of all members that it may have.
     pub ports: Peers,
     pub dir: PathBuf,
     /// The settings with which this program connects to the members that are created next.
     pub security: Security,
-    pub(crate) relay: RelayThread,
-    relaying: Relaying,
-    /// The pairs of members that cannot reach each other, in both orders.
-    cuts: BTreeSet<(u16, u16)>,
-    _removal: Option<Watchdog>,
-}
-
-/// A member with its port for clients.
-pub struct Node {
-    pub member: Member,
-    client_port: Port,
-    client_address: Ipv4Addr,
-    security: Security,
+    /// What its errors call a member.
+    pub noun: &'static str,
+    /// The traced messages that nobody has taken yet.
+    pub(crate) messages: Arc<Mutex<Vec<Message>>>,
+    /// `None` if nothing passes a relay of this process.
+    pub(super) relay: Option<RelayThread>,
+    pub(super) relaying: Relaying,
+    /// Those that were set, by the caller, the target and the target's port.
+    pub(super) flows: Mutex<BTreeMap<(u16, u16, RouteKind), Flow>>,
+    client_ports: Vec<Port>,
+    removal: Option<Watchdog>,
 }
 
 impl Ensemble {
+    /// [Adds](Self::add) a member with a free port for clients.
+    pub fn create(&mut self, id: u16, members: &Peers, settings: &str) -> Result<()> {
+        let port = Port::claim()?;
+        let mut node = self.new_node(id, port.addr());
+        self.client_ports.push(port);
+        // `ZK_JAVA` may be a script that forks.
+        node.member.is_group = true;
+        self.add(Box::new(node), members, settings)
+    }
+}
+
+impl<N: DerefMut<Target = Node>> Ensemble<N> {
     /// An ensemble without members, in the folder `keep` or else in a private temporary one.
-    pub fn new(keep: Option<&Path>, ports: Peers, relaying: Relaying) -> Result<Ensemble> {
-        let mut removal = None;
+    pub fn new(keep: Option<&Path>, ports: Peers, relaying: Relaying) -> Result<Self> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("zabkeeper-ensemble-").permissions(Permissions::from_mode(0o700));
         let dir = match keep {
-            Some(dir) => std::path::absolute(dir)?,
-            None => {
-                let mut builder = tempfile::Builder::new();
-                builder.prefix("zabkeeper-ensemble-").permissions(Permissions::from_mode(0o700));
-                let dir = std::path::absolute(builder.tempdir()?.keep())?;
-                removal =
-                    Some(Watchdog::start(Watchdog::command(REMOVAL).arg(&dir).process_group(0))?);
-                dir
-            }
+            Some(dir) => dir.to_owned(),
+            None => builder.tempdir()?.keep(),
         };
-        Ok(Ensemble {
+        let mut ensemble = Ensemble::without_relay(std::path::absolute(dir)?, ports, relaying);
+        if keep.is_none() {
+            let mut shell = Watchdog::command(REMOVAL);
+            ensemble.removal = Some(Watchdog::start(shell.arg(&ensemble.dir).process_group(0))?);
+        }
+        if relaying.network.is_some() || relaying.has_clients {
+            ensemble.relay = Some(RelayThread::start(Arc::clone(&ensemble.messages))?);
+        }
+        Ok(ensemble)
+    }
+
+    /// One whose [`routes`](Self::routes) the caller hands to a relay that outlives this process.
+    pub(crate) fn without_relay(dir: PathBuf, ports: Peers, relaying: Relaying) -> Self {
+        Ensemble {
             nodes: BTreeMap::new(),
             ports,
             dir,
             security: Security::default(),
-            relay: RelayThread::start()?,
+            noun: "server",
+            messages: Arc::default(),
+            relay: None,
             relaying,
-            cuts: BTreeSet::new(),
-            _removal: removal,
-        })
+            flows: Mutex::default(),
+            client_ports: Vec::new(),
+            removal: None,
+        }
+    }
+
+    /// A stopped member, for [`add`](Self::add).
+    pub fn new_node(&self, id: u16, client_address: SocketAddr) -> Node {
+        let member = Member::in_dir(&self.dir.join(id.to_string()));
+        let mut node = Node::new(id, member, client_address);
+        node.own_address = self.relaying.network.map(|it| Ipv4Addr::new(127, 2, it, id as u8));
+        node.security = self.security.clone();
+        node
     }
 
     /// Creates the files of a server that knows these `members`; without any it is standalone. Its
     /// `zoo.cfg` has `dataDir` and the port for clients, and then the lines of `settings`.
-    pub fn create(&mut self, id: u16, members: &Peers, settings: &str) -> Result<&mut Node> {
-        let dir = self.dir.join(id.to_string());
-        let client_port = Port::claim()?;
-        let client_address =
-            if self.relaying.has_clients { behind_relay(id) } else { Ipv4Addr::LOCALHOST };
+    pub fn add(&mut self, node: N, members: &Peers, settings: &str) -> Result<()> {
+        let Node { id, member, client_address, data_dir, .. } = &*node;
+        let is_relayed = self.relaying.has_clients;
+        let ip = if is_relayed { behind_relay(*id).into() } else { client_address.ip() };
+        let lines = String::from_iter(members.peers.iter().map(|peer| format!("{peer}\n")));
         let conf = format!(
-            "dataDir=./data\nclientPort={}\nclientPortAddress={client_address}\n{settings}",
-            client_port.number()
+            "dataDir={}\nclientPort={}\nclientPortAddress={ip}\n{}\n{lines}",
+            data_dir.display(),
+            client_address.port(),
+            settings.trim_end()
         );
-        let created = members.create_member(id, &dir, &dir.join("data"), &conf);
-        let mut member = created.with_context(|| dir.display().to_string())?;
-        // `ZK_JAVA` may be a script that forks.
-        member.is_group = true;
-        if let Some(network) = self.relaying.network {
-            write_hosts(&dir, address(network, id))?;
-        }
-        let node = Node { member, client_port, client_address, security: self.security.clone() };
-        self.nodes.insert(id, node);
-        self.update_routes()?;
-        self.node_mut(id)
+        let created = fs::create_dir_all(&member.dir)
+            .and_then(|()| write_myid(&member.dir.join(data_dir), *id))
+            .and_then(|()| fs::write(member.conf_path(), conf));
+        created.with_context(|| member.dir.display().to_string())?;
+        self.nodes.insert(node.id, node);
+        self.update_routes()
     }
 
-    pub fn node(&self, id: u16) -> Result<&Node> {
-        self.nodes.get(&id).with_context(|| format!("there is no server {id}"))
+    pub fn node(&self, id: u16) -> Result<&N> {
+        self.nodes.get(&id).with_context(|| format!("there is no {} {id}", self.noun))
     }
 
-    pub fn node_mut(&mut self, id: u16) -> Result<&mut Node> {
-        self.nodes.get_mut(&id).with_context(|| format!("there is no server {id}"))
+    pub fn node_mut(&mut self, id: u16) -> Result<&mut N> {
+        self.nodes.get_mut(&id).with_context(|| format!("there is no {} {id}", self.noun))
     }
 
-    /// Starts a stopped member, and does not wait for it. `properties` are `key=value`.
+    /// Opens the routes of a member, and [starts](Node::start) it.
     pub fn start(
         &mut self,
         id: u16,
         program: &Implementation,
         properties: &[String],
     ) -> Result<()> {
-        let hosts = self.relaying.network.map(|_| "jdk.net.hosts.file=hosts".to_owned());
-        let properties = Vec::from_iter(hosts.into_iter().chain(properties.iter().cloned()));
-        let conf = self.node(id)?.member.conf_path();
-        let mut command = program.command(&conf, &QUICK_START.map(str::to_owned), &properties);
         self.set_routes(Some(id))?;
-        let started = self.node_mut(id)?.member.spawn(&mut command);
-        started.with_context(|| format!("the start of {program}"))
+        self.node_mut(id)?.start(program, properties)
     }
 
     /// Sends SIGTERM, and does not wait.
@@ -158,132 +196,60 @@ impl Ensemble {
         self.update_routes()
     }
 
-    /// Replaces all cuts between members. Those that are not named form one more side.
-    pub fn partition(&mut self, sides: &[Vec<u16>]) -> Result<()> {
-        let side = |id: &u16| sides.iter().position(|side| side.contains(id));
-        let ids = || self.ports.peers.iter().map(|peer| peer.id);
-        let pairs = ids().flat_map(|one| ids().map(move |other| (one, other)));
-        self.cuts = pairs.filter(|(one, other)| side(one) != side(other)).collect();
-        self.update_routes()
-    }
-
-    /// Cuts the link between two members, until the next [`partition`](Self::partition).
-    pub fn cut_link(&mut self, one: u16, other: u16) -> Result<()> {
-        self.cuts.extend([(one, other), (other, one)]);
-        self.update_routes()
-    }
-
-    pub fn is_cut(&self, one: u16, other: u16) -> bool {
-        self.cuts.contains(&(one, other))
-    }
-
-    /// Removes the routes to members whose end has been noticed, so that their ports refuse other
-    /// members, as without a relay.
-    pub fn update_routes(&mut self) -> Result<()> {
-        self.set_routes(None)
+    /// The answer of a member. Errors: it has ended.
+    pub(crate) fn ask(&self, id: u16) -> Result<Srvr> {
+        let node = self.node(id)?;
+        let answer = node.srvr();
+        let has_ended = answer.activity == Activity::Stopped;
+        ensure!(!has_ended, "{} {id} has ended; {}", self.noun, node.member.log_tail());
+        Ok(answer)
     }
 
     /// Waits until `is_done` with the answers of these members. Fails early if one of them ends.
     pub fn await_roles(
-        &mut self,
+        &self,
         ids: &[u16],
         timeout: Duration,
         is_done: impl Fn(&[Srvr]) -> bool,
     ) -> Result<()> {
-        let ask = |id| {
-            let node = self.node_mut(id)?;
-            if !node.member.is_running() {
-                bail!("server {id} has ended; {}", node.member.log_tail());
-            }
-            Ok(node.srvr())
-        };
+        let ask = |id| self.ask(id);
         roles::await_answers(ids, timeout, "the roles are not as expected", ask, is_done)
     }
 
-    pub fn await_serving(&mut self, ids: &[u16], timeout: Duration) -> Result<()> {
-        self.await_roles(ids, timeout, roles::all_serve)
+    pub fn await_serving(&self, ids: &[u16], timeout: Duration) -> Result<()> {
+        let ask = |id| self.ask(id);
+        roles::await_answers(ids, timeout, "the members do not serve", ask, roles::all_serve)
     }
 
-    /// See [`roles::leader`].
+    /// The leader with the latest epoch. A replaced one may not know of its successor.
     pub fn leader(&self) -> Option<u16> {
-        roles::leader(self.nodes.iter().map(|(id, node)| (*id, node.srvr())))
+        let answers = self.nodes.iter().map(|(id, node)| (*id, node.srvr()));
+        let leaders = answers.filter(|(_, answer)| answer.is_leader());
+        leaders.max_by_key(|(_, answer)| answer.zxid).map(|(id, _)| id)
     }
 
     /// The traced messages since the last call.
     pub fn take_messages(&self) -> Vec<Message> {
-        std::mem::take(&mut *self.relay.messages.lock())
+        std::mem::take(&mut *self.messages.lock())
     }
 
     /// Fails if traced messages have been lost.
     pub fn check_room(&self) -> Result<()> {
-        self.relay.check_room()
+        self.relay.as_ref().map_or(Ok(()), RelayThread::check_room)
     }
 
     /// Returns when the fault is in place.
     pub fn client_fault(&self, session: SessionId, fault: ClientFault) -> Result<()> {
-        ensure!(self.relaying.has_clients, "the clients of this ensemble do not pass the relay");
-        let active = || self.nodes.values().filter(|node| node.member.is_active());
-        let ports = || active().map(|node| node.client_port.number()).collect();
+        let relay = self.relay.as_ref().filter(|_| self.relaying.has_clients);
+        let relay = relay.context("the clients of this ensemble do not pass the relay")?;
+        let active = || self.nodes.values().filter(|it| it.activity() == Activity::Active);
+        let ports = || active().map(|node| node.addr().port()).collect();
         let closers = Closers { security: &self.security, ports: &ports };
-        self.relay.control.cause(fault, &session.to_string(), &closers)
+        relay.control.cause(fault, &session.to_string(), &closers)
     }
 
     /// Ends the faults of all clients. Returns whether there was one.
     pub fn heal_clients(&self) -> Result<bool> {
-        self.relay.control.heal_all()
+        self.relay.as_ref().map_or(Ok(false), |relay| relay.control.heal_all())
     }
-
-    fn set_routes(&mut self, starting: Option<u16>) -> Result<()> {
-        let of_clients = self.nodes.iter().filter(|_| self.relaying.has_clients);
-        let mut routes = Vec::from_iter(
-            of_clients.map(|(id, node)| Route::for_clients(*id, node.client_port.number())),
-        );
-        if let Some(network) = self.relaying.network {
-            routes.extend(self.routes_of_members(network, starting));
-        }
-        self.relay.set_routes(routes)
-    }
-
-    fn routes_of_members(&self, network: u8, starting: Option<u16>) -> Vec<Route> {
-        let runs =
-            |id| starting == Some(id) || self.node(id).is_ok_and(|it| it.member.pid().is_some());
-        let running = || self.ports.peers.iter().filter(|peer| runs(peer.id));
-        let mut routes = Vec::new();
-        for to in running() {
-            for from in running().filter(|from| from.id != to.id) {
-                let flow = Flow::cut_if(self.is_cut(from.id, to.id));
-                let traced = self.relaying.is_traced.then_some((from.id, to.id));
-                let ports = [to.quorum_port, to.election_port];
-                let both =
-                    Route::between(address(network, from.id), address(network, to.id), ports);
-                routes.extend(both.map(|route| Route { flow, traced, ..route }));
-            }
-        }
-        routes
-    }
-}
-
-impl Node {
-    /// The address for clients.
-    pub fn addr(&self) -> SocketAddr {
-        self.client_port.addr()
-    }
-
-    /// The address at which the server itself listens. It differs if the clients pass the relay.
-    pub fn direct_addr(&self) -> SocketAddr {
-        (self.client_address, self.client_port.number()).into()
-    }
-
-    /// The address for clients, with the settings that they need.
-    pub fn endpoint(&self) -> Endpoint {
-        Endpoint::from(self.addr()).with(&self.security)
-    }
-
-    pub fn srvr(&self) -> Srvr {
-        Srvr::of(self.endpoint(), ASK_TIMEOUT)
-    }
-}
-
-fn address(network: u8, id: u16) -> Ipv4Addr {
-    Ipv4Addr::new(127, 2, network, id as u8)
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
-use super::process::Process;
+use super::process::{Activity, Process};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const LOG_TAIL_LINES: usize = 8;
@@ -71,9 +71,8 @@ impl Member {
         self.process.is_some() && self.ended().is_none()
     }
 
-    /// Whether the process lives and is not paused.
-    pub(super) fn is_active(&self) -> bool {
-        self.process.as_ref().is_some_and(|process| process.is_active().unwrap_or(false))
+    pub(super) fn activity(&self) -> Activity {
+        self.process.as_ref().and_then(|it| it.activity().ok()).unwrap_or(Activity::Stopped)
     }
 
     /// The exit status, once, if the process has ended.
@@ -93,7 +92,7 @@ impl Member {
         let Some(process) = &self.process else { return Ok(()) };
         process.signal(Signal::STOP)?;
         let deadline = Instant::now() + limit;
-        while process.is_active()? {
+        while process.activity()? == Activity::Active {
             if Instant::now() > deadline {
                 return Err(io::Error::other("the process goes on after SIGSTOP"));
             }

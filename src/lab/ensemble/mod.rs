@@ -1,15 +1,16 @@
 //! Forms an ensemble of real processes, for local clusters, comparisons and tests.
 //!
-//! An [`Ensemble`] writes the files of its [`Peers`], starts each as a [`Member`] that runs an
-//! [`Implementation`], asks them for their roles, and has the `relay` for faults. It ends with this
-//! process. A local cluster outlives its commands, so it keeps the same parts in files, and its members
-//! are `detached`.
+//! An [`Ensemble`] writes the files of its [`Peers`], starts each [`Node`] as a [`Member`] that runs an
+//! [`Implementation`], asks them for their roles, and leads their `links` through the `relay` for faults.
+//! It ends with this process, unless its members are `detached`, as those of a local cluster are.
 
 pub(crate) mod detached;
 pub(crate) mod implementation;
 mod java;
+mod links;
 mod local;
 mod member;
+mod node;
 mod peer;
 pub mod process;
 pub(crate) mod quoting;
@@ -22,8 +23,9 @@ pub use implementation::Implementation;
 pub(crate) use implementation::QUICK_START;
 pub use java::JavaServer;
 pub(crate) use java::{Release, find_program, variable};
-pub use local::{Ensemble, Node, Relaying};
+pub use local::{Ensemble, Relaying, WhenStopped};
 pub use member::{Member, write_myid};
+pub use node::Node;
 pub use peer::{Peer, Peers};
 pub use relay::ClientFault;
 pub use roles::Srvr;

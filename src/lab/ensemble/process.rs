@@ -11,6 +11,17 @@ use rustix::process::{
 
 use crate::common::os::watchdog::Watchdog;
 
+/// What a process does, as far as signals go.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Activity {
+    #[default]
+    Active,
+    /// All its threads have stopped.
+    Paused,
+    /// It has ended, or has never started.
+    Stopped,
+}
+
 /// A child process. It is killed when this is dropped, and when this process ends, even by a kill.
 #[derive(Debug)]
 pub struct Process {
@@ -62,11 +73,14 @@ impl Process {
         Ok(send(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Whether it has neither ended, nor stopped with all its threads.
-    pub(super) fn is_active(&self) -> io::Result<bool> {
+    pub(super) fn activity(&self) -> io::Result<Activity> {
         let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED;
         let options = states | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        Ok(waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?.is_none())
+        Ok(match waitid(WaitId::Pid(Pid::from_child(&self.child)), options)? {
+            None => Activity::Active,
+            Some(status) if status.stopped() => Activity::Paused,
+            Some(_) => Activity::Stopped,
+        })
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
+use super::process::Activity;
 use crate::client::{ToEndpoint, four_letter_word};
 use crate::proto::Zxid;
 use crate::status::verdict::srvr_field;
@@ -24,6 +25,8 @@ pub struct Srvr {
     pub zxid: Option<Zxid>,
     /// Empty without an answer.
     pub text: String,
+    /// That of its process, if this is known.
+    pub activity: Activity,
 }
 
 impl Srvr {
@@ -34,12 +37,14 @@ impl Srvr {
     pub fn parse(text: String) -> Srvr {
         let mode = srvr_field(&text, "Mode").map(str::to_owned);
         let zxid = srvr_field(&text, "Zxid").and_then(|it| Zxid::from_hex(it.strip_prefix("0x")?));
-        Srvr { mode, zxid, text }
+        Srvr { mode, zxid, text, activity: Activity::Active }
     }
 
-    /// The mode, or why there is none: `silent`, `looking` or `unknown`.
+    /// The mode, or why there is none: `stopped`, `paused`, `silent`, `looking` or `unknown`.
     pub fn role(&self) -> &str {
         self.mode.as_deref().unwrap_or(match self.text.as_str() {
+            _ if self.activity == Activity::Stopped => "stopped",
+            _ if self.activity == Activity::Paused => "paused",
             "" => "silent",
             text if text.contains("not currently serving") => "looking",
             _ => "unknown",
@@ -59,12 +64,6 @@ impl Srvr {
 /// Whether all serve. A replaced leader calls itself one until it misses its quorum.
 pub fn all_serve(answers: &[Srvr]) -> bool {
     answers.iter().all(Srvr::is_serving) && answers.iter().filter(|it| it.is_leader()).count() <= 1
-}
-
-/// The leader with the latest epoch. A replaced one may not know of its successor.
-pub fn leader<Id>(answers: impl IntoIterator<Item = (Id, Srvr)>) -> Option<Id> {
-    let leaders = answers.into_iter().filter(|(_, answer)| answer.is_leader());
-    leaders.max_by_key(|(_, answer)| answer.zxid).map(|(id, _)| id)
 }
 
 /// Asks these members until `is_done` with their answers. `ask` fails if its member has ended.
@@ -91,4 +90,10 @@ pub fn await_answers(
         );
         sleep((waited / 20).clamp(PAUSE_MIN, PAUSE_MAX));
     }
+}
+
+/// The leader with the latest epoch. A replaced one may not know of its successor.
+pub fn leader<Id>(answers: impl IntoIterator<Item = (Id, Srvr)>) -> Option<Id> {
+    let leaders = answers.into_iter().filter(|(_, answer)| answer.is_leader());
+    leaders.max_by_key(|(_, answer)| answer.zxid).map(|(id, _)| id)
 }

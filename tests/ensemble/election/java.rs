@@ -6,11 +6,10 @@
 use std::fs;
 use std::time::Duration;
 
-use tempfile::TempDir;
-use zabkeeper::ensemble::{Member, Peers};
+use zabkeeper::ensemble::{self, Ensemble, Peers, Relaying};
 
 use super::*;
-use crate::support::server::{Target, four_letter_word, java_home};
+use crate::support::server::{Target, java_home};
 use crate::support::wait_until;
 
 const CLIENT_PORT: u16 = 2181;
@@ -20,49 +19,47 @@ const JAVA_TIMEOUT: Duration = Duration::from_secs(60);
 /// A member that runs Java's server, with a directory of its own. Dropping it kills it.
 struct JavaMember {
     sid: i64,
-    network: Network,
-    server: Member,
-    _dir: TempDir,
+    ensemble: Ensemble,
 }
 
 impl JavaMember {
     /// Starts without waiting. `None` if there is no Java here.
     fn start(network: Network, sid: i64, config: &str, extra: &str) -> Option<JavaMember> {
         java_home()?;
-        let dir = TempDir::with_prefix("zabkeeper-test-").unwrap();
-        let data = dir.path().join("data");
+        let mut ensemble = Ensemble::new(None, Peers::default(), Relaying::default()).unwrap();
+        let addr = format!("{}:{CLIENT_PORT}", network.host(sid)).parse().unwrap();
+        let mut node = ensemble.new_node(sid as u16, addr);
+        node.ask_timeout = Duration::from_secs(10);
         let text = format!(
-            "clientPort={CLIENT_PORT}\nclientPortAddress={}\ndataDir={}\ntickTime=500\ninitLimit=10\n\
-             syncLimit=4\nadmin.enableServer=false\n4lw.commands.whitelist=*\n{extra}\n{config}",
-            network.host(sid),
-            data.display()
+            "tickTime=500\ninitLimit=10\nsyncLimit=4\nadmin.enableServer=false\n\
+             4lw.commands.whitelist=*\n{extra}\n{config}"
         );
         // The lines of the members are in `config`, which our peers read too.
-        let server = Peers::default().create_member(sid as u16, dir.path(), &data, &text).unwrap();
-        let mut member = JavaMember { sid, network, server, _dir: dir };
+        ensemble.add(Box::new(node), &Peers::default(), &text).unwrap();
+        let mut member = JavaMember { sid, ensemble };
         member.spawn();
         Some(member)
     }
 
+    fn node(&self) -> &ensemble::Node {
+        self.ensemble.node(self.sid as u16).unwrap()
+    }
+
     fn spawn(&mut self) {
-        let conf = self.server.conf_path();
         let mut properties = Vec::new();
-        if fs::read_to_string(&conf).unwrap().contains('|') {
+        if fs::read_to_string(self.node().member.conf_path()).unwrap().contains('|') {
             // The key of the file comes too late for the lines of the servers.
             properties.push("zookeeper.multiAddress.enabled=true".to_owned());
         }
-        self.server.spawn(&mut Target::Java.command(&conf, &properties)).unwrap();
+        self.ensemble.start(self.sid as u16, &Target::Java.implementation(), &properties).unwrap();
     }
 
     fn kill(&mut self) {
-        self.server.kill();
+        self.ensemble.kill(&[self.sid as u16]).unwrap();
     }
 
     fn mode(&self) -> Option<String> {
-        let addr = (self.network.host(self.sid), CLIENT_PORT);
-        let addr = std::net::ToSocketAddrs::to_socket_addrs(&addr).unwrap().next().unwrap();
-        let reply = four_letter_word(addr, "srvr").ok()?;
-        reply.lines().find_map(|line| line.strip_prefix("Mode: ")).map(str::to_owned)
+        self.node().srvr().mode
     }
 
     #[track_caller]
@@ -78,7 +75,7 @@ impl JavaMember {
     }
 
     fn log(&self) -> String {
-        self.server.log()
+        self.node().member.log()
     }
 }
 

@@ -4,20 +4,19 @@
 //! themselves in four letter words or in their logs, never for time to pass. What is dropped is
 //! killed; so is everything when the test process ends, however that happens.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
-use std::process::ExitStatus;
-use std::sync::Mutex;
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::{Deref, DerefMut};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, ZooKeeper};
 use zabkeeper::common::net::reserved_port::Port;
-use zabkeeper::ensemble::relay::{Flow, RelayThread, Route, RouteKind, write_hosts};
-use zabkeeper::ensemble::{Member, Peer, Peers, Srvr};
+use zabkeeper::ensemble::relay::{Flow, RouteKind};
+use zabkeeper::ensemble::{self, Ensemble, Peers, Relaying, Srvr, WhenStopped};
 use zabkeeper::proto::Zxid;
 
 use crate::harness::netns::{Host, Hosts};
@@ -147,45 +146,66 @@ impl ClusterSetup {
         (!has_java || java_home().is_some())
             && (self.disk_bytes.is_none() || SmallDisk::is_possible())
     }
+
+    fn claim_peers(&self, hosts: Option<&Hosts>) -> Peers {
+        let mut peers =
+            Peers::claim("localhost", self.voters.len() as u16, self.observers.len() as u16)
+                .unwrap();
+        peers.peers.iter_mut().for_each(|peer| peer.is_short = true);
+        for peer in peers.peers.iter_mut().filter(|_| !self.has_links) {
+            peer.hosts = match hosts {
+                _ if !self.addresses.is_empty() => {
+                    self.addresses.iter().map(IpAddr::to_string).collect()
+                }
+                _ if self.has_observer_masters => vec![format!("127.0.0.{}", peer.id)],
+                Some(hosts) => vec![hosts.host(peer.id.into()).peer_ip.to_string()],
+                None => vec![LOCAL.to_string()],
+            };
+        }
+        peers
+    }
+
+    fn settings(&self, target: Target, log_dir: Option<&Path>) -> String {
+        let padding_kib = if self.has_large_values && target == Target::Java { 0 } else { 64 };
+        let mut lines = vec![format!(
+            "tickTime={}\ninitLimit=20\nsyncLimit=8\nadmin.enableServer=false\n\
+             4lw.commands.whitelist=*\npreAllocSize={padding_kib}\nmaxSessionTimeout={LONG_SESSION_MS}",
+            self.tick_ms,
+        )];
+        lines.extend(log_dir.map(|dir| format!("dataLogDir={}", dir.display())));
+        lines.extend_from_slice(&self.conf);
+        lines.extend(
+            self.groups.iter().zip(1..).map(|(ids, number)| format!("group.{number}={ids}")),
+        );
+        lines.join("\n")
+    }
 }
 
 /// An ensemble. Servers have the ids 1, 2, …
 pub struct Cluster {
     setup: ClusterSetup,
-    nodes: Vec<Node>,
-    links: Option<Mutex<Links>>,
+    ensemble: Ensemble<Node>,
     ports: Vec<Port>,
     hosts: Option<Hosts>,
     dir: TempDir,
 }
 
-/// The relay between the servers.
-struct Links {
-    relay: RelayThread,
-    /// By the caller, the target, and whether it is the quorum port.
-    routes: BTreeMap<(usize, usize, bool), Route>,
-}
-
 /// A server of an ensemble.
 pub struct Node {
-    id: usize,
+    /// The first field, so that the process ends before its disk goes.
+    node: ensemble::Node,
     target: Target,
     /// Set if it is not the usual server of its kind.
     release: Option<Release>,
     /// A command that runs the server in its own process, from the next start on.
     pub wrapper: Vec<&'static str>,
-    is_observer: bool,
-    client_port: u16,
     quorum_port: u16,
     election_port: u16,
-    member: Member,
     disk: Option<SmallDisk>,
-    data_dir: PathBuf,
     /// Set if it is not `data_dir`.
     log_dir: Option<PathBuf>,
     /// Set if it is not this one.
     host: Option<Host>,
-    /// For this server alone.
     properties: Vec<String>,
 }
 
@@ -193,49 +213,19 @@ impl Cluster {
     /// Creates an ensemble without starting it.
     pub fn prepare(setup: &ClusterSetup) -> Cluster {
         let dir = TempDir::with_prefix_in("zabkeeper-ensemble-", fast_disk()).unwrap();
-        let voters = setup.voters.iter().map(|target| (*target, false));
-        let observers = setup.observers.iter().map(|target| (*target, true));
-        let count = setup.voters.len() + setup.observers.len();
+        let targets = [&setup.voters[..], &setup.observers].concat();
+        let hosts = setup.has_hosts.then(|| Hosts::new(targets.len()));
+        let network = setup.has_links.then_some(0);
+        let relaying = Relaying { network, when_stopped: WhenStopped::Wait, ..Relaying::default() };
+        let peers = setup.claim_peers(hosts.as_ref());
+        let ensemble = Ensemble::new(Some(dir.path()), peers, relaying).unwrap();
         let mut ports = Vec::new();
-        let hosts = setup.has_hosts.then(|| Hosts::new(count));
-        let nodes: Vec<Node> = voters
-            .chain(observers)
-            .enumerate()
-            .map(|(index, (target, is_observer))| {
-                let id = index + 1;
-                let dir = dir.path().join(id.to_string());
-                let disk = setup.disk_bytes.map(SmallDisk::new);
-                let data_dir = disk.as_ref().map_or(dir.as_path(), SmallDisk::path).join("data");
-                let log_dir = setup.has_log_elsewhere.then(|| dir.join("log"));
-                let host = hosts.as_ref().map(|hosts| hosts.host(id));
-                let [client_port, quorum_port, election_port] = [(); 3].map(|()| claim(&mut ports));
-                Node {
-                    id,
-                    target,
-                    release: None,
-                    wrapper: Vec::new(),
-                    is_observer,
-                    client_port,
-                    quorum_port,
-                    election_port,
-                    member: Member::in_dir(&dir),
-                    disk,
-                    data_dir,
-                    log_dir,
-                    host,
-                    properties: Vec::new(),
-                }
-            })
-            .collect();
         let mut setup = setup.clone();
         if setup.has_observer_masters {
             setup.conf.push(format!("observerMasterPort={}", claim(&mut ports)));
         }
-        let mut cluster = Cluster { setup, nodes, links: None, ports, hosts, dir };
-        cluster.write_files();
-        if cluster.setup.has_links {
-            cluster.link();
-        }
+        let mut cluster = Cluster { setup, ensemble, ports, hosts, dir };
+        targets.into_iter().zip(1..).for_each(|(target, id)| cluster.add(id, target));
         cluster
     }
 
@@ -253,78 +243,36 @@ impl Cluster {
         (lowest..=leader).rev().for_each(|id| self.spawn(id));
     }
 
-    fn link(&mut self) {
-        let mut routes = BTreeMap::new();
-        for from in &self.nodes {
-            write_hosts(&from.member.dir, from.link_address()).unwrap();
-            for to in self.nodes.iter().filter(|to| to.id != from.id) {
-                let ports = [to.quorum_port, to.election_port];
-                for route in Route::between(from.link_address(), to.link_address(), ports) {
-                    // With this kind both ports wait a moment for a server that is starting.
-                    let key = (from.id, to.id, route.kind == RouteKind::Quorum);
-                    routes.insert(key, Route { kind: RouteKind::Quorum, ..route });
-                }
-            }
-        }
-        self.setup.properties.push("jdk.net.hosts.file=hosts".to_owned());
-        self.links = Some(Mutex::new(Links { relay: RelayThread::start().unwrap(), routes }));
-        self.heal();
-    }
-
-    fn write_files(&self) {
-        for node in &self.nodes {
-            let is_unpadded = self.setup.has_large_values && node.target == Target::Java;
-            let padding_kib = if is_unpadded { 0 } else { 64 };
-            let mut text = format!(
-                "tickTime={}\ninitLimit=20\nsyncLimit=8\ndataDir={}\nclientPort={}\n\
-                 clientPortAddress={}\nadmin.enableServer=false\n\
-                 4lw.commands.whitelist=*\npreAllocSize={padding_kib}\nmaxSessionTimeout={LONG_SESSION_MS}\n",
-                self.setup.tick_ms,
-                node.data_dir().display(),
-                node.client_port,
-                node.addr().ip(),
-            );
-            if let Some(dir) = &node.log_dir {
-                text.push_str(&format!("dataLogDir={}\n", dir.display()));
-            }
-            for line in &self.setup.conf {
-                text.push_str(&format!("{line}\n"));
-            }
-            let ensemble = Peers::of(self.nodes.iter().map(|other| {
-                let mut ips = self.setup.addresses.clone();
-                if ips.is_empty() && self.setup.has_observer_masters {
-                    ips.push(Ipv4Addr::new(127, 0, 0, other.id as u8).into());
-                }
-                if ips.is_empty() {
-                    ips.push(other.host.as_ref().map_or(LOCAL, |host| host.peer_ip).into());
-                }
-                let mut hosts = Vec::from_iter(ips.iter().map(IpAddr::to_string));
-                if self.setup.has_links {
-                    hosts = vec!["localhost".to_owned()];
-                }
-                let Node { id, is_observer, quorum_port, election_port, .. } = *other;
-                Peer {
-                    id: id as u16,
-                    hosts,
-                    quorum_port,
-                    election_port,
-                    is_observer,
-                    is_short: true,
-                    client: None,
-                }
-            }));
-            for (index, group) in self.setup.groups.iter().enumerate() {
-                text.push_str(&format!("group.{}={group}\n", index + 1));
-            }
-            ensemble
-                .create_member(node.id as u16, &node.member.dir, &node.data_dir, &text)
-                .unwrap();
-        }
+    fn add(&mut self, id: u16, target: Target) {
+        let host = self.hosts.as_ref().map(|hosts| hosts.host(id.into()));
+        let ip = host.as_ref().map_or(LOCAL, |host| host.client_ip);
+        let mut node = self.ensemble.new_node(id, (ip, claim(&mut self.ports)).into());
+        let disk = self.setup.disk_bytes.map(SmallDisk::new);
+        node.data_dir = disk.as_ref().map_or(&*node.member.dir, SmallDisk::path).join("data");
+        node.ask_timeout = Duration::from_secs(10);
+        let log_dir = self.setup.has_log_elsewhere.then(|| node.member.dir.join("log"));
+        let settings = self.setup.settings(target, log_dir.as_deref());
+        let members = self.ensemble.ports.clone();
+        let peer = members.peer(id).unwrap();
+        let node = Node {
+            node,
+            target,
+            release: None,
+            wrapper: Vec::new(),
+            quorum_port: peer.quorum_port,
+            election_port: peer.election_port,
+            disk,
+            log_dir,
+            host,
+            properties: self.setup.properties.clone(),
+        };
+        self.ensemble.add(node, &members, &settings).unwrap();
     }
 
     /// Gives a server other ports, or only another one for clients. The test must tell the server.
     pub fn change_ports(&mut self, id: usize, for_clients_only: bool) {
-        self.node_mut(id).client_port = claim(&mut self.ports);
+        let port = claim(&mut self.ports);
+        self.node_mut(id).client_address.set_port(port);
         if !for_clients_only {
             self.change_server_ports(id);
         }
@@ -340,22 +288,23 @@ impl Cluster {
     /// Gives a server ports that another one has, or has had. The test must tell the servers.
     pub fn set_ports(&mut self, id: usize, ports: [u16; 3]) {
         let node = self.node_mut(id);
-        [node.client_port, node.quorum_port, node.election_port] = ports;
+        node.client_address.set_port(ports[0]);
+        [_, node.quorum_port, node.election_port] = ports;
     }
 
     /// 1, 2, …
     pub fn ids(&self) -> impl Iterator<Item = usize> + use<> {
-        1..self.nodes.len() + 1
+        1..self.ensemble.nodes.len() + 1
     }
 
     /// A server.
     pub fn node(&self, id: usize) -> &Node {
-        &self.nodes[id - 1]
+        self.ensemble.node(id as u16).unwrap()
     }
 
     /// A server, to be changed before its next start.
     pub fn node_mut(&mut self, id: usize) -> &mut Node {
-        &mut self.nodes[id - 1]
+        self.ensemble.node_mut(id as u16).unwrap()
     }
 
     /// Starts what does not run, and waits until all serve.
@@ -367,8 +316,8 @@ impl Cluster {
 
     /// Starts servers without waiting.
     pub fn spawn(&mut self, id: usize) {
-        let setup = self.setup.clone();
-        self.node_mut(id).spawn(&setup);
+        let has_large_values = self.setup.has_large_values;
+        self.node_mut(id).spawn(has_large_values);
     }
 
     /// Starts a server and waits until it serves.
@@ -385,20 +334,15 @@ impl Cluster {
 
     /// Waits until these servers play a role.
     pub fn await_serving(&mut self, ids: &[usize]) {
-        let nodes = &mut self.nodes;
-        let mut ended = None;
-        let served = wait_until(ELECTION_TIMEOUT, || {
-            ended = ids.iter().find(|id| !nodes[**id - 1].is_running());
-            (ended.is_some() || ids.iter().all(|id| nodes[id - 1].mode().is_some())).then_some(())
-        });
-        if served.is_none() || ended.is_some() {
-            panic!("not serving: {}", self.report());
+        let have_roles = |answers: &[Srvr]| answers.iter().all(|answer| answer.mode.is_some());
+        if let Err(error) = self.ensemble.await_roles(&narrow(ids), ELECTION_TIMEOUT, have_roles) {
+            panic!("not serving: {error}\n{}", self.report());
         }
     }
 
     /// The one that leads now, by its own account.
     pub fn leader(&self) -> Option<usize> {
-        self.ids().find(|id| self.node(*id).mode().as_deref() == Some("leader"))
+        self.ensemble.leader().map(usize::from)
     }
 
     /// Waits until one of these leads.
@@ -477,18 +421,17 @@ impl Cluster {
     }
 
     fn separate(&self, between: Flow, groups: &[&[usize]]) {
-        let group = |id| groups.iter().position(|group| group.contains(&id));
-        self.set_links(|a, b, _| Some(if group(a) == group(b) { Flow::Open } else { between }));
+        assert!(self.setup.has_links, "an ensemble with links");
+        let sides = Vec::from_iter(groups.iter().map(|group| narrow(group)));
+        self.ensemble.partition(&sides, between).unwrap();
     }
 
-    /// Changes the links for whose key there is a `flow`.
+    /// Changes the links for whose caller, target and port there is a `flow`.
     fn set_links(&self, flow: impl Fn(usize, usize, bool) -> Option<Flow>) {
-        let mut links = self.links.as_ref().expect("an ensemble with links").lock().unwrap();
-        let Links { relay, routes } = &mut *links;
-        for (&(from, to, is_quorum), route) in routes.iter_mut() {
-            route.flow = flow(from, to, is_quorum).unwrap_or(route.flow);
-        }
-        relay.set_routes(routes.values().copied().collect()).unwrap();
+        assert!(self.setup.has_links, "an ensemble with links");
+        let flow =
+            |from: u16, to: u16, kind| flow(from.into(), to.into(), kind == RouteKind::Quorum);
+        self.ensemble.set_flows(flow).unwrap();
     }
 
     /// The disk of a server of an ensemble that has some.
@@ -519,9 +462,7 @@ impl Cluster {
         if let Some(hosts) = &self.hosts {
             hosts.heal();
         }
-        if self.links.is_some() {
-            self.set_links(|_, _, _| Some(Flow::Open));
-        }
+        self.ensemble.partition(&[], Flow::Open).unwrap();
     }
 
     /// Ends all servers in order.
@@ -534,7 +475,7 @@ impl Cluster {
     /// The states, and the ends of all logs, for messages of failed tests.
     pub fn report(&self) -> String {
         let mut text = format!("in {}\n", self.dir.path().display());
-        for node in &self.nodes {
+        for node in self.ensemble.nodes.values() {
             let mode = node.mode();
             text.push_str(&format!(
                 "--- {} ({}) at {}: {mode:?}, zxid {:?}\n{}\n",
@@ -552,7 +493,7 @@ impl Cluster {
 impl Node {
     /// Its id.
     pub fn id(&self) -> usize {
-        self.id
+        self.id.into()
     }
 
     /// The kind of the server.
@@ -577,20 +518,9 @@ impl Node {
         self.properties.push(property.to_owned());
     }
 
-    /// The address for clients.
-    pub fn addr(&self) -> SocketAddr {
-        let ip = self.host.as_ref().map_or(LOCAL, |host| host.client_ip);
-        SocketAddr::from((ip, self.client_port))
-    }
-
-    /// Its address for other servers, in an ensemble with links.
-    pub fn link_address(&self) -> Ipv4Addr {
-        Ipv4Addr::new(127, 2, 0, self.id as u8)
-    }
-
     /// All its ports.
     pub fn ports(&self) -> [u16; 3] {
-        [self.client_port, self.quorum_port, self.election_port]
+        [self.addr().port(), self.quorum_port, self.election_port]
     }
 
     /// The port of the leader for learners.
@@ -606,7 +536,7 @@ impl Node {
     /// Its line among the members, with a role and its address for clients. For servers that reach
     /// each other at 127.0.0.1.
     pub fn line(&self, role: &str) -> String {
-        let Node { id, quorum_port, election_port, .. } = self;
+        let Node { node: ensemble::Node { id, .. }, quorum_port, election_port, .. } = self;
         format!("server.{id}={LOCAL}:{quorum_port}:{election_port}:{role};{}", self.addr())
     }
 
@@ -635,30 +565,30 @@ impl Node {
         self.member.set_conf(key, value).unwrap();
     }
 
-    fn spawn(&mut self, setup: &ClusterSetup) {
+    fn spawn(&mut self, has_large_values: bool) {
         if self.is_running() {
             return;
         }
-        let properties = [&setup.properties[..], &self.properties].concat();
-        let mut command = match &self.release {
-            Some(release) => release.command(&self.conf_path(), &properties),
-            None => self.target.command(&self.conf_path(), &properties),
-        };
-        if let Some((program, options)) = self.wrapper.split_first() {
-            let mut wrapped = std::process::Command::new(program);
-            wrapped.args(options).arg(command.get_program()).args(command.get_args());
-            command = wrapped;
-        }
-        if let Some(host) = &self.host {
-            command = host.enter(&command);
-        }
-        if setup.has_large_values && self.target == Target::Java {
-            // Java keeps its last 500 transactions, whatever their size. This variable wins over flags.
-            command.env("_JAVA_OPTIONS", "-Xmx1500m");
-        }
-        self.member
-            .spawn(&mut command)
-            .unwrap_or_else(|error| panic!("{} does not start: {error}", self.target));
+        let started = self.node.start_with(&self.properties, |conf, properties| {
+            let mut command = match &self.release {
+                Some(release) => release.command(conf, properties),
+                None => self.target.command(conf, properties),
+            };
+            if let Some((program, options)) = self.wrapper.split_first() {
+                let mut wrapped = Command::new(program);
+                wrapped.args(options).arg(command.get_program()).args(command.get_args());
+                command = wrapped;
+            }
+            if let Some(host) = &self.host {
+                command = host.enter(&command);
+            }
+            if has_large_values && self.target == Target::Java {
+                // Java keeps its last 500 transactions, whatever their size. This variable wins over flags.
+                command.env("_JAVA_OPTIONS", "-Xmx1500m");
+            }
+            command
+        });
+        started.unwrap_or_else(|error| panic!("{} does not start: {error}", self.target));
     }
 
     /// Whether the process lives, paused or not.
@@ -748,10 +678,6 @@ impl Node {
         four_letter_word(self.addr(), word).ok()
     }
 
-    fn srvr(&self) -> Srvr {
-        Srvr::parse(self.word("srvr").unwrap_or_default())
-    }
-
     /// `leader`, `follower`, `observer`, `read-only`; nothing while it does not serve.
     pub fn mode(&self) -> Option<String> {
         self.srvr().mode
@@ -827,9 +753,20 @@ fn claim(ports: &mut Vec<Port>) -> u16 {
     number
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        // Before its disk goes.
-        self.kill();
+fn narrow(ids: &[usize]) -> Vec<u16> {
+    ids.iter().map(|id| *id as u16).collect()
+}
+
+impl Deref for Node {
+    type Target = ensemble::Node;
+
+    fn deref(&self) -> &ensemble::Node {
+        &self.node
+    }
+}
+
+impl DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut ensemble::Node {
+        &mut self.node
     }
 }

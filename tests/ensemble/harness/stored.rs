@@ -1,16 +1,17 @@
 //! A copy of what a release has written into `tests/stored`, and what it served from that.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
-use std::time::Duration;
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use zabkeeper::client::{ClientError, SessionCredentials, ZooKeeper};
 use zabkeeper::common::text::to_hex;
+use zabkeeper::ensemble::{self, Implementation, Member, tree};
 use zabkeeper::proto::{SessionId, Zxid};
 
 use crate::harness::cluster::Node;
@@ -72,14 +73,12 @@ impl Stored {
         fs::read_to_string(self.path(server).join("zoo.cfg")).unwrap_or_default()
     }
 
-    /// Starts a server with its own `zoo.cfg`, whose fixed ports need a network namespace.
-    pub fn spawn(&self, server: &str, port: u16) -> Server {
-        let log = self.path(server).join("log");
-        let out = File::create(&log).unwrap();
-        let mut command = Command::new(BINARY);
-        command.arg("server").arg(self.path(server).join("zoo.cfg"));
-        let process = command.stdout(out.try_clone().unwrap()).stderr(out).spawn().unwrap();
-        Server { process, log, addr: (Ipv4Addr::LOCALHOST, port).into() }
+    /// Starts a member of the ensemble with its own `zoo.cfg`, whose fixed ports need a network namespace.
+    pub fn spawn(&self, id: u16) -> ensemble::Node {
+        let member = Member::in_dir(&self.path(&format!("ensemble/{id}")));
+        let mut node = ensemble::Node::new(id, member, (Ipv4Addr::LOCALHOST, 2180 + id).into());
+        node.start(&Implementation::Zabkeeper { binary: BINARY.into() }, &[]).unwrap();
+        node
     }
 
     pub fn served(&self, example: &str) -> Served {
@@ -97,25 +96,9 @@ fn copy_into(from: &Path, to: &Path) {
     Outcome::of(Command::new("cp").arg("-R").arg(from.join(".")).arg(to)).done();
 }
 
-/// A server that ends with this value.
-pub struct Server {
-    process: Child,
-    log: PathBuf,
-    pub addr: SocketAddr,
-}
-
-impl Server {
-    pub fn await_role(&self) {
-        let session = || ZooKeeper::connect(self.addr, LONG_SESSION_MS, TIMEOUT).ok();
-        assert!(wait_until(TIMEOUT, session).is_some(), "{:?}", fs::read_to_string(&self.log));
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.process.kill(); // It may have ended.
-        self.process.wait().unwrap();
-    }
+pub fn await_role(node: &ensemble::Node) {
+    let session = || ZooKeeper::connect(node.addr(), LONG_SESSION_MS, TIMEOUT).ok();
+    assert!(wait_until(TIMEOUT, session).is_some(), "{}", node.member.log());
 }
 
 /// The lines of a `served.jsonl`.
@@ -167,13 +150,8 @@ fn read_tree(addr: SocketAddr) -> BTreeMap<String, Value> {
     let mut client = wait_until(TIMEOUT, connect).expect("the server serves");
     client.auth("digest", b"owner:secret").unwrap();
     client.sync("/").unwrap();
-    let mut nodes = BTreeMap::new();
-    let mut paths = vec!["/".to_owned()];
-    while let Some(path) = paths.pop() {
-        let children = client.children(&path, false).unwrap();
-        paths.extend(children.iter().map(|name| format!("{}/{name}", path.trim_end_matches('/'))));
-        nodes.insert(path.clone(), read_node(&mut client, &path));
-    }
+    let paths = tree::paths(&mut client, "/", Instant::now() + TIMEOUT).unwrap();
+    let nodes = paths.iter().map(|path| (path.clone(), read_node(&mut client, path))).collect();
     client.close().unwrap();
     nodes
 }

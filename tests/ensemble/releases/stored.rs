@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::netns::within;
 use crate::harness::scenarios::shell;
-use crate::harness::stored::{Served, Stored};
+use crate::harness::stored::{Served, Stored, await_role};
 use crate::support::server::Target::{Java as J, Zabkeeper as Z};
 
 /// Parts of the names of files, and the first release that has written such a file.
@@ -136,13 +136,11 @@ fn start_ensemble(version: &str) {
     let stored = Stored::copy(version);
     let served = stored.served("ensemble");
     shell(&stored.path("."), "ip link set lo up");
-    let servers = [1, 2, 3].map(|id| stored.spawn(&format!("ensemble/{id}"), 2180 + id));
+    let servers = [1, 2, 3].map(|id| stored.spawn(id));
+    servers.iter().for_each(await_role);
     for server in &servers {
-        server.await_role();
-    }
-    for server in &servers {
-        served.assert_at(server.addr);
-        served.assert_members_at(server.addr);
+        served.assert_at(server.addr());
+        served.assert_members_at(server.addr());
     }
 }
 

@@ -110,7 +110,8 @@ fn the_unused_epoch_of_a_lost_disk_is_chosen_again() {
     cluster.cut_quorum_ports_of(3);
     cluster.spawn(2);
     cluster.spawn(3);
-    let port = SocketAddr::from((cluster.node(3).link_address(), cluster.node(3).quorum_port()));
+    let port =
+        SocketAddr::from((cluster.node(3).own_address.unwrap(), cluster.node(3).quorum_port()));
     cluster.await_that("3 has won", || TcpStream::connect(port).ok());
     // In the place of a follower that never gets LEADERINFO.
     let _follower = FakeLearner::introduce(port, PacketType::FollowerInfo, 2, 0);

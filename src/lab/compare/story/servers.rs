@@ -19,6 +19,7 @@ use crate::common::text::{properties, text_file};
 use crate::common::verifier::{QuorumVerifier, VerifierOptions};
 use crate::compare::launch::SUPER_DIGEST;
 use crate::compare::protocol::Mode;
+use crate::ensemble::relay::Flow;
 use crate::ensemble::roles::ASK_TIMEOUT;
 use crate::ensemble::{Ensemble, Implementation, Member, Node, Peer, Peers, Relaying, Release};
 use crate::proto::{SessionId, Zxid};
@@ -114,7 +115,8 @@ impl<'a> Servers<'a> {
                 .extend(["extendedTypesEnabled=true", "-Dznode.container.checkIntervalMs=3600000"]);
         }
         let has_clients = story.has(|action| matches!(action, Action::Fault(..)));
-        let relaying = Relaying { network: side.network, is_traced: true, has_clients };
+        let relaying =
+            Relaying { network: side.network, is_traced: true, has_clients, ..Relaying::default() };
         let mut servers = Servers {
             ensemble: Ensemble::new(side.keep.as_deref(), side.ensemble.clone(), relaying)?,
             all: BTreeMap::new(),
@@ -182,7 +184,7 @@ impl<'a> Servers<'a> {
 
     /// The messages that nobody has taken yet. The relay waits while this is held.
     pub(super) fn messages(&self) -> MutexGuard<'_, Vec<Message>> {
-        self.ensemble.relay.messages.lock()
+        self.ensemble.messages.lock()
     }
 
     /// Counts from the next start on.
@@ -262,7 +264,7 @@ impl<'a> Servers<'a> {
 
     pub(super) fn set_partition(&mut self, sides: Vec<Vec<u16>>) -> Result<()> {
         self.partition = sides;
-        self.ensemble.partition(&self.partition)
+        self.ensemble.partition(&self.partition, Flow::Cut)
     }
 
     /// Whether a leader or a standalone server runs, and no server with a role knows this session.

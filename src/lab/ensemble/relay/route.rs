@@ -19,7 +19,7 @@ pub struct Route {
 }
 
 /// The port that a route leads to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RouteKind {
     /// It opens only after an election.
     Quorum,

@@ -19,28 +19,25 @@ pub(crate) const MESSAGES_MAX: usize = 100_000;
 /// Dropping it closes all its connections.
 pub struct RelayThread {
     pub(crate) control: Control,
-    /// The messages that nobody has taken yet.
-    pub(crate) messages: Arc<Mutex<Vec<Message>>>,
     /// How many have passed. Only the relay's thread writes it, and it orders nothing else.
     count: Arc<AtomicUsize>,
-    applied: Vec<Route>,
+    applied: Mutex<Vec<Route>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl RelayThread {
-    pub fn start() -> Result<RelayThread> {
-        let messages = Arc::new(Mutex::new(Vec::new()));
+    /// It adds the traced messages to `messages`.
+    pub fn start(messages: Arc<Mutex<Vec<Message>>>) -> Result<RelayThread> {
         let count = Arc::new(AtomicUsize::new(0));
         let (control, orders) = UnixStream::pair()?;
-        let shared = Arc::clone(&messages);
         let shared_count = Arc::clone(&count);
         let thread = thread::Builder::new().name("Relay".to_owned()).spawn(move || {
-            if let Err(error) = run(&orders, &shared, &shared_count) {
+            if let Err(error) = run(&orders, &messages, &shared_count) {
                 eprintln!("The relay has ended: {error:#}");
             }
         })?;
         let control = Control(control);
-        Ok(RelayThread { control, messages, count, applied: Vec::new(), thread: Some(thread) })
+        Ok(RelayThread { control, count, applied: Mutex::default(), thread: Some(thread) })
     }
 
     /// Fails if messages have been lost.
@@ -51,10 +48,11 @@ impl RelayThread {
     }
 
     /// Returns when these routes count.
-    pub fn set_routes(&mut self, routes: Vec<Route>) -> Result<()> {
-        if routes != self.applied {
+    pub fn set_routes(&self, routes: Vec<Route>) -> Result<()> {
+        let mut applied = self.applied.lock();
+        if routes != *applied {
             self.control.set_routes(&routes)?;
-            self.applied = routes;
+            *applied = routes;
         }
         Ok(())
     }
