@@ -20,7 +20,6 @@ pub mod session;
 pub mod tree;
 
 pub use implementation::Implementation;
-pub(crate) use implementation::QUICK_START;
 pub use java::JavaServer;
 pub(crate) use java::{Release, find_program, variable};
 pub use local::{Ensemble, Relaying, WhenStopped};

@@ -1,13 +1,10 @@
 //! The members' lines in a configuration.
 
 use std::fmt;
-use std::fs;
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
 
-use super::member::{Member, write_myid};
 use crate::common::net::reserved_port::Port;
 
 /// A member as the others know it. It is displayed as `server.N=...`.
@@ -88,22 +85,5 @@ impl Peers {
     /// The lines `server.N=...`.
     pub fn lines(&self) -> Vec<String> {
         self.peers.iter().map(Peer::to_string).collect()
-    }
-
-    /// Creates a stopped member in `dir`. Its `zoo.cfg` has the lines of `settings`, and then the
-    /// members. `settings` must name `data_dir`.
-    pub fn create_member(
-        &self,
-        id: u16,
-        dir: &Path,
-        data_dir: &Path,
-        settings: &str,
-    ) -> io::Result<Member> {
-        fs::create_dir_all(dir)?;
-        write_myid(data_dir, id)?;
-        let member = Member::in_dir(dir);
-        let lines = String::from_iter(self.peers.iter().map(|peer| format!("{peer}\n")));
-        fs::write(member.conf_path(), format!("{}\n{lines}", settings.trim_end()))?;
-        Ok(member)
     }
 }

@@ -1,17 +1,19 @@
 //! The servers of a trial, and what each fault does to them.
 
+use std::collections::btree_map::{Values, ValuesMut};
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use rustix::process::Signal;
 
 use super::removals::remove_files;
 use crate::compare::faults::case::{Case, Kind};
 use crate::compare::faults::settings::Settings;
-use crate::ensemble::{self, Implementation, Peer, Peers, QUICK_START, Srvr, roles, write_myid};
+use crate::ensemble::{Ensemble, Implementation, Node, Peer, Peers, Relaying, write_myid};
 use crate::fault::{CLIENTS, Disks, Host, Loss, Network, Proxy};
 
 const CLIENT_PORT: u16 = 2181;
@@ -24,7 +26,7 @@ const REMOVAL_INTERVAL: Duration = Duration::from_secs(1);
 const FREQUENT_SNAP_COUNT: u32 = 60;
 
 pub(super) struct Members {
-    pub all: Vec<Member>,
+    pub ensemble: Ensemble<Member>,
     network: Network,
     disks: Disks,
     has_proxies: bool,
@@ -41,7 +43,7 @@ pub(super) struct Member {
     /// Whether it has ended by itself. It is not started again.
     pub has_crashed: bool,
     implementation: Implementation,
-    server: ensemble::Member,
+    node: Node,
     /// `dataLogDir`.
     txn_log_dir: PathBuf,
     /// When its faults remove files again.
@@ -66,36 +68,36 @@ impl Members {
         let has_proxies = case.has(Kind::Proxy);
         // Java 8 reads no hosts file. With addresses it can run all other cases.
         let has_names = has_proxies || case.has(Kind::StaleDns) || case.has(Kind::NoDns);
-        let mut conf = format!("{}dataDir=./data\nclientPort={CLIENT_PORT}\n", settings.text());
+        let mut conf = settings.text();
         let txn_log_dir = if case.has(Kind::EmptyLogDisk) { "txnlog" } else { "data" };
         conf += &format!("dataLogDir=./{txn_log_dir}\n");
         let needs_snapshots = case.faults.iter().any(|fault| fault.kind.needs_snapshots());
         if needs_snapshots && !settings.taken.contains_key("snapCount") {
             conf += &format!("snapCount={FREQUENT_SNAP_COUNT}\n");
         }
-        let ensemble = Peers::of(hosts.iter().map(|host| {
+        let peers = Peers::of(hosts.iter().map(|host| {
             let name = if has_names { host_name(host) } else { host.member_address().to_string() };
             Peer::voter(host.id.into(), &name, [QUORUM_PORT, ELECTION_PORT])
         }));
-        let mut all = Vec::new();
+        let mut ensemble = Ensemble::new(Some(dir), peers.clone(), Relaying::default())?;
+        ensemble.noun = "member";
         for host in hosts {
-            let id = host.id.to_string();
-            let own_dir = dir.join(&id);
-            let mut server =
-                ensemble.create_member(host.id.into(), &own_dir, &own_dir.join("data"), &conf)?;
-            let log_dir = logs.unwrap_or(dir).join(&id);
+            let mut node =
+                ensemble.new_node(host.id.into(), (host.client_address(), CLIENT_PORT).into());
+            let log_dir = logs.unwrap_or(dir).join(host.id.to_string());
             fs::create_dir_all(&log_dir).context("--logs")?;
-            server.log_path = log_dir.join("log");
+            node.member.log_path = log_dir.join("log");
             // Signals and delays go to the group, since `ZK_JAVA` may be a script that forks.
-            server.is_group = true;
+            node.member.is_group = true;
+            node.ask_timeout = ASK_TIMEOUT;
             let member = Member {
                 is_down: true,
                 fsync: Duration::ZERO,
                 faults: Vec::new(),
                 has_crashed: false,
                 implementation: if host.id == case.voters { &leader } else { &follower }.clone(),
-                server,
-                txn_log_dir: own_dir.join(txn_log_dir),
+                txn_log_dir: node.member.dir.join(txn_log_dir),
+                node,
                 next_removal: Instant::now(),
                 is_ending: false,
                 published: host.member_address(),
@@ -108,17 +110,26 @@ impl Members {
             if has_proxies {
                 member.start_proxy()?;
             }
-            all.push(member);
+            ensemble.add(member, &peers, &conf)?;
         }
-        Ok(Members { all, network, disks: Disks::intercept()?, has_proxies, has_had_fault: false })
+        let disks = Disks::intercept()?;
+        Ok(Members { ensemble, network, disks, has_proxies, has_had_fault: false })
+    }
+
+    pub(super) fn all(&self) -> Values<'_, u16, Member> {
+        self.ensemble.nodes.values()
+    }
+
+    pub(super) fn all_mut(&mut self) -> ValuesMut<'_, u16, Member> {
+        self.ensemble.nodes.values_mut()
     }
 
     /// The trial's own file system ends with it.
     pub(super) fn copy_logs(&self, to: &Path) -> anyhow::Result<()> {
-        for member in &self.all {
+        for member in self.all() {
             let dir = to.join(member.host.id.to_string());
             fs::create_dir_all(&dir)?;
-            fs::copy(&member.server.log_path, dir.join("log"))?;
+            fs::copy(&member.node.member.log_path, dir.join("log"))?;
         }
         Ok(())
     }
@@ -126,16 +137,16 @@ impl Members {
     /// Begins a fault at these members.
     pub(super) fn begin(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
         self.has_had_fault = true;
-        for member in self.all.iter_mut().filter(|member| ids.contains(&member.host.id)) {
+        for member in self.ensemble.nodes.values_mut().filter(|it| ids.contains(&it.host.id)) {
             member.faults.push(kind);
             match kind {
                 Kind::Kill => member.kill(),
                 Kind::Term => {
                     member.is_ending = true;
-                    member.server.signal(Signal::TERM)?;
+                    member.node.member.signal(Signal::TERM)?;
                 }
                 Kind::EmptyDisk => {
-                    member.empty(&member.server.dir.join("data"))?;
+                    member.empty(&member.file("data"))?;
                     member.empty(&member.txn_log_dir.clone())?;
                 }
                 Kind::EmptyLogDisk => member.empty(&member.txn_log_dir.clone())?,
@@ -157,7 +168,7 @@ impl Members {
 
     /// Ends a fault at these members.
     pub(super) fn end(&mut self, kind: Kind, ids: &[u8]) -> anyhow::Result<()> {
-        for member in &mut self.all {
+        for member in self.all_mut() {
             let place = member.faults.iter().position(|fault| *fault == kind);
             if let Some(place) = place.filter(|_| ids.contains(&member.host.id)) {
                 member.faults.remove(place);
@@ -171,12 +182,15 @@ impl Members {
     /// Makes the network, the names, the processes and the disks what the members' fields say.
     pub(super) fn apply(&mut self) -> anyhow::Result<()> {
         self.network.set_losses(self.losses());
-        for member in self.all.iter_mut().filter(|member| !member.has(Kind::StaleDns)) {
-            member.published = member.host.member_address();
+        for member in self.all_mut() {
+            member.is_unreachable = member.has(Kind::Pause) || member.has(Kind::Unplug);
+            if !member.has(Kind::StaleDns) {
+                member.published = member.host.member_address();
+            }
         }
-        for member in &self.all {
-            fs::write(member.server.dir.join("hosts.new"), self.hosts_file(member))?;
-            fs::rename(member.server.dir.join("hosts.new"), member.server.dir.join("hosts"))?;
+        for member in self.all() {
+            fs::write(member.file("hosts.new"), self.hosts_file(member))?;
+            fs::rename(member.file("hosts.new"), member.file("hosts"))?;
             // A proxy that closes can cost Java `initLimit` in each election, also in the first.
             if self.has_had_fault {
                 let is_late = member.has(Kind::Proxy);
@@ -193,14 +207,14 @@ impl Members {
 
     /// Notices processes that have ended, and starts those that should run.
     pub(super) fn supervise(&mut self) -> anyhow::Result<()> {
-        for member in &mut self.all {
-            if member.server.ended().is_some() {
+        for member in self.ensemble.nodes.values_mut() {
+            if member.node.member.ended().is_some() {
                 member.has_crashed = !member.is_ending;
             }
             if Instant::now() >= member.next_removal {
                 member.remove_files()?;
             }
-            if member.server.pid().is_none() && member.should_run() {
+            if member.node.member.pid().is_none() && member.should_run() {
                 member.start()?;
                 member.apply_to_process(&self.disks)?;
             }
@@ -208,26 +222,15 @@ impl Members {
         Ok(())
     }
 
-    /// See [`roles::leader`].
     pub(super) fn leader(&self) -> Option<u8> {
-        roles::leader(self.all.iter().map(|member| (member.host.id, member.srvr())))
-    }
-
-    /// Whether all members serve that are not down. Errors: one has ended.
-    pub(super) fn are_serving(&mut self) -> anyhow::Result<bool> {
-        self.supervise()?;
-        if let Some(member) = self.all.iter().find(|member| member.has_crashed) {
-            bail!("member {} has ended; {}", member.host.id, member.server.log_tail());
-        }
-        Ok(self.all.iter().all(|member| member.is_down || member.srvr().is_serving()))
+        self.ensemble.leader().and_then(|id| id.try_into().ok())
     }
 
     fn losses(&self) -> Vec<Loss> {
         let mut losses = Vec::new();
-        for (id, kind) in
-            self.all.iter().flat_map(|it| it.faults.iter().map(|kind| (it.host.id, kind)))
+        for (id, kind) in self.all().flat_map(|it| it.faults.iter().map(|kind| (it.host.id, kind)))
         {
-            let members = self.all.iter().map(|member| member.host.id);
+            let members = self.all().map(|member| member.host.id);
             for other in members.chain((*kind == Kind::Unplug).then_some(CLIENTS)) {
                 let inward = Loss { from: other, to: id, port: None };
                 let outward = Loss { from: id, to: other, port: None };
@@ -250,7 +253,7 @@ impl Members {
     fn hosts_file(&self, viewer: &Member) -> String {
         let machine = rustix::system::uname();
         let mut text = String::new();
-        for member in self.all.iter().filter(|_| !viewer.has(Kind::NoDns)) {
+        for member in self.all().filter(|_| !viewer.has(Kind::NoDns)) {
             let address = match member.host.id == viewer.host.id {
                 true if self.has_proxies => Ipv4Addr::LOCALHOST,
                 true => member.host.member_address(),
@@ -263,10 +266,6 @@ impl Members {
 }
 
 impl Member {
-    pub(super) fn address(&self) -> SocketAddr {
-        (self.host.client_address(), CLIENT_PORT).into()
-    }
-
     pub(super) fn should_run(&self) -> bool {
         let lacks_disk = self.faults.iter().any(|kind| kind.loses_disk());
         let is_stopped = self.has(Kind::Kill) || self.has(Kind::Term) || lacks_disk;
@@ -274,12 +273,11 @@ impl Member {
     }
 
     pub(super) fn kill(&mut self) {
-        self.server.kill();
+        self.node.member.kill();
     }
 
-    pub(super) fn srvr(&self) -> Srvr {
-        let is_silent = self.has(Kind::Pause) || self.has(Kind::Unplug);
-        if is_silent { Srvr::default() } else { Srvr::of(self.address(), ASK_TIMEOUT) }
+    fn file(&self, name: &str) -> PathBuf {
+        self.member.dir.join(name)
     }
 
     fn has(&self, kind: Kind) -> bool {
@@ -295,14 +293,14 @@ impl Member {
     fn remove_files(&mut self) -> std::io::Result<()> {
         self.next_removal = Instant::now() + REMOVAL_INTERVAL;
         let log_dir = self.txn_log_dir.join("version-2");
-        let snap_dir = self.server.dir.join("data/version-2");
+        let snap_dir = self.file("data/version-2");
         self.faults.iter().try_for_each(|kind| remove_files(*kind, &log_dir, &snap_dir))
     }
 
     fn create_data(&self) -> std::io::Result<()> {
         fs::create_dir_all(self.txn_log_dir.join("version-2"))?;
-        fs::create_dir_all(self.server.dir.join("data/version-2"))?;
-        write_myid(&self.server.dir.join("data"), self.host.id.into())
+        fs::create_dir_all(self.file("data/version-2"))?;
+        write_myid(&self.file("data"), self.host.id.into())
     }
 
     fn start_proxy(&self) -> anyhow::Result<()> {
@@ -311,19 +309,31 @@ impl Member {
     }
 
     fn start(&mut self) -> anyhow::Result<()> {
-        let jvm = QUICK_START.map(str::to_owned);
         let properties = ["jdk.net.hosts.file=hosts".to_owned()];
-        let mut command = self.implementation.command(&self.server.conf_path(), &jvm, &properties);
-        let program = command.get_program().display().to_string();
-        self.host.enter(|| self.server.spawn(&mut command).context(program))?;
+        self.host.enter(|| self.node.start(&self.implementation, &properties))?;
         self.is_ending = false;
         Ok(())
     }
 
     fn apply_to_process(&self, disks: &Disks) -> anyhow::Result<()> {
-        let Some(pid) = self.server.pid() else { return Ok(()) };
+        let Some(pid) = self.node.member.pid() else { return Ok(()) };
         disks.set_delay(pid, if self.has(Kind::StuckDisk) { Disks::STUCK } else { self.fsync });
-        Ok(self.server.signal(if self.has(Kind::Pause) { Signal::STOP } else { Signal::CONT })?)
+        let signal = if self.has(Kind::Pause) { Signal::STOP } else { Signal::CONT };
+        Ok(self.member.signal(signal)?)
+    }
+}
+
+impl Deref for Member {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
+
+impl DerefMut for Member {
+    fn deref_mut(&mut self) -> &mut Node {
+        &mut self.node
     }
 }
 

@@ -118,7 +118,7 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
     let find = |spec: &ServerSpec| spec.implementation()?.context("a running server");
     let (case, servers) = (&args.case, [find(&args.leader)?, find(&args.followers)?]);
     let members = Members::new(case, &settings, servers, &args.mount_point, args.logs.as_deref())?;
-    let clients = Clients::new(members.all.iter().map(|it| (it.host.id, it.address())).collect());
+    let clients = Clients::new(members.all().map(|it| (it.host.id, it.addr())).collect());
     let mut trial = Trial { case, settings, members, clients };
     trial.start_servers()?;
     console::print(&format!("{STARTED}\n"))?;
@@ -126,7 +126,7 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
     console::print(&format!("{FAULTS_BEGIN}\n"))?;
     let observation = trial.observe()?;
     // A write waits for the sync in flight, and then for its own.
-    let fsync = trial.members.all.iter().map(|it| it.fsync).fold(Duration::ZERO, Duration::max);
+    let fsync = trial.members.all().map(|it| it.fsync).fold(Duration::ZERO, Duration::max);
     let mut run = observation.to_run(1000 + 2 * fsync.as_millis() as u64);
     run.measures.extend(trial.heal_and_inspect(&observation)?);
     console::print(&format!("{}\n", run.to_json()))?;
@@ -141,13 +141,14 @@ impl Trial<'_> {
     fn start_servers(&mut self) -> anyhow::Result<()> {
         let voters = usize::from(self.case.voters);
         for count in [voters / 2 + 1, voters] {
-            self.members.all.iter_mut().rev().take(count).for_each(|it| it.is_down = false);
+            self.members.all_mut().rev().take(count).for_each(|it| it.is_down = false);
             self.members.apply()?;
-            ensure!(wait(STEP_TIMEOUT, || self.members.are_serving())?, "the members do not serve");
+            let ids = Vec::from_iter(self.members.all().rev().take(count).map(|it| it.id));
+            self.members.ensemble.await_serving(&ids, STEP_TIMEOUT)?;
         }
         self.check_leader()?;
-        let first = self.members.all.first_mut().context("no members")?;
-        let mut zk = connect(first.address())?;
+        let first = self.members.ensemble.node_mut(1)?;
+        let mut zk = connect(first.addr())?;
         for path in [OWNER, WRITES, LOCKS] {
             zk.create(path, None, &Acl::open_unsafe(), CreateMode::Persistent)?;
         }
@@ -166,7 +167,7 @@ impl Trial<'_> {
     }
 
     fn start_clients(&mut self, extra_writers: usize) -> anyhow::Result<()> {
-        let homes = self.members.all.iter().filter(|it| !it.is_down).map(|it| it.host.id);
+        let homes = self.members.all().filter(|it| !it.is_down).map(|it| it.host.id);
         for home in homes.clone() {
             ROLES.into_iter().try_for_each(|role| self.clients.add(role, home))?;
         }
@@ -174,7 +175,7 @@ impl Trial<'_> {
             self.clients.add(Role::ExtraWriter, home)?;
         }
         self.await_clients()?;
-        for member in &mut self.members.all {
+        for member in self.members.all_mut() {
             let lags = self.case.before == Before::Lagging && member.host.id == 1;
             member.fsync = if lags { LAGGING_FSYNC } else { self.case.fsync };
         }
@@ -272,11 +273,11 @@ impl Trial<'_> {
         &mut self,
         observation: &Observation,
     ) -> anyhow::Result<[(Measure, u64); 3]> {
-        let crashed = |members: &Members| members.all.iter().filter(|it| it.has_crashed).count();
+        let crashed = |members: &Members| members.all().filter(|it| it.has_crashed).count();
         let crashed_before = crashed(&self.members);
-        let quorum = self.members.all.len() / 2 + 1;
-        let needs_all = self.members.all.iter().filter(|it| it.should_run()).count() < quorum;
-        for member in &mut self.members.all {
+        let quorum = self.members.all().len() / 2 + 1;
+        let needs_all = self.members.all().filter(|it| it.should_run()).count() < quorum;
+        for member in self.members.all_mut() {
             member.is_down = !needs_all && !member.should_run();
             (member.faults, member.fsync, member.has_crashed) = (Vec::new(), Duration::ZERO, false);
         }
@@ -285,9 +286,9 @@ impl Trial<'_> {
         wait(STEP_TIMEOUT, || {
             self.members.supervise()?;
             missing = 0;
-            for member in self.members.all.iter().filter(|member| member.should_run()) {
+            for member in self.members.all().filter(|member| member.should_run()) {
                 let ask =
-                    || member.srvr().is_serving().then(|| stored_writes(member.address()).ok())?;
+                    || member.srvr().is_serving().then(|| stored_writes(member.addr()).ok())?;
                 let nodes = stored.remove(&member.host.id).or_else(ask);
                 missing += u64::from(nodes.is_none());
                 stored.extend(nodes.map(|nodes| (member.host.id, nodes)));
