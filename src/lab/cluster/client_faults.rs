@@ -5,7 +5,7 @@
 use super::directory::Directory;
 use super::error::{Result, refused};
 use super::model::Cluster;
-use super::probe::{ANSWER_TIMEOUT, Probe};
+use super::probe::Probe;
 use super::{plan, probe, relay_control, relay_process};
 use crate::client::four_letter_word;
 use crate::ensemble::ClientFault;
@@ -67,8 +67,8 @@ fn connect(dir: &Directory) -> Result<Control> {
 /// The port from which the relay has connected for this session, as its node tells.
 fn source_port(probe: &Probe<'_>, cluster: &Cluster, session: &str) -> Result<u16> {
     let active = probe.active(cluster);
-    let nodes = cluster.nodes.iter().filter(|node| active.contains(&node.id));
-    let answers = nodes.flat_map(|it| four_letter_word(probe.endpoint(it), "cons", ANSWER_TIMEOUT));
+    let nodes = probe.ensemble(cluster).nodes.into_values().filter(|it| active.contains(&it.id));
+    let answers = nodes.flat_map(|it| four_letter_word(it.endpoint(), "cons", it.ask_timeout));
     let mut connections = answers.filter_map(|text| Connection::all_of_cons(&text)).flatten();
     let found = connections.find(|connection| session_ids(session).contains(&connection.session));
     let port = found.and_then(|connection| connection.remote.rsplit(':').next()?.parse().ok());

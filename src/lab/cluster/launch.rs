@@ -1,14 +1,13 @@
 //! Finds the programs of nodes, makes their folders, and starts them.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use super::directory::{self, Directory};
 use super::error::{Result, at, refused};
 use super::model::{Cluster, Kind, Node, NodeId};
 use super::{conf, credentials, network, ports, relay_control, trace_files};
-use crate::ensemble::relay::write_hosts;
-use crate::ensemble::{Implementation, JavaServer, find_program, variable, write_myid};
+use crate::client::Security;
+use crate::ensemble::{Ensemble, Implementation, JavaServer, find_program, variable, write_myid};
 
 /// A node that is ready to start.
 #[derive(Debug)]
@@ -72,7 +71,8 @@ pub(super) fn start(dir: &Directory, cluster: &mut Cluster, launches: &[Launch])
     launches.iter().for_each(|launch| cluster.update(&launch.node));
     dir.save(cluster)?;
     relay_control::update(dir, cluster)?;
-    launches.iter().try_for_each(|launch| spawn(dir, cluster, launch))
+    let mut ensemble = network::ensemble(dir.path(), cluster, &Security::default());
+    launches.iter().try_for_each(|launch| spawn(dir, cluster, &mut ensemble, launch))
 }
 
 /// The server of a node, and whether it gets an address of its own.
@@ -97,41 +97,39 @@ fn find_server(dir: &Directory, cluster: &Cluster, node: &Node) -> Result<(Imple
     Ok((Implementation::Zabkeeper { binary }, cluster.has_relay))
 }
 
-fn spawn(dir: &Directory, cluster: &Cluster, Launch { node, server }: &Launch) -> Result {
+fn spawn(
+    dir: &Directory,
+    cluster: &Cluster,
+    ensemble: &mut Ensemble,
+    Launch { node, server }: &Launch,
+) -> Result {
     let folder = dir.node(node.id);
-    let mut flags = Vec::new();
-    if node.has_own_address {
-        let hosts = write_hosts(&folder, network::address(node))?;
-        flags.push(format!("-Djdk.net.hosts.file={}", hosts.display()));
-    }
+    let mut properties = Vec::new();
     if cluster.has_sasl {
         let logins = dir.file(credentials::SERVER_LOGINS);
-        flags.push(format!("-Djava.security.auth.login.config={logins}"));
+        properties.push(format!("java.security.auth.login.config={logins}"));
     }
     if cluster.has_tls {
         write_tls_addresses(dir, cluster)?;
         let file = folder.join(TLS_ADDRESSES);
-        flags.push(format!("-Dzookeeper.admin.tlsAddressFile={}", file.display()));
-    }
-    if cluster.is_temporary && node.kind == Kind::Java {
-        // A JVM that is killed would leave files in /tmp.
-        flags.extend([
-            "-XX:-UsePerfData".to_owned(),
-            format!("-Djava.io.tmpdir={}", folder.display()),
-        ]);
+        properties.push(format!("zookeeper.admin.tlsAddressFile={}", file.display()));
     }
     if node.lacks_reconfig() {
         make_static(dir, cluster, node)?;
     }
     trace_files::mark(dir, format!("server {} starts", node.id));
-    let conf = folder.join("zoo.cfg");
-    let member = dir.member(node.id);
-    Ok(match server {
-        Implementation::Java(java) => member.spawn(&java.command(&conf, &flags)),
-        Implementation::Zabkeeper { binary } => {
-            member.spawn(Command::new(binary).arg("server").arg(conf).args(flags))
+    Ok(ensemble.node_mut(node.id)?.start_with(&properties, |conf, properties| {
+        let Implementation::Java(java) = server else {
+            return server.command(conf, &[], properties);
+        };
+        let mut flags = Vec::from_iter(properties.iter().map(|property| format!("-D{property}")));
+        if cluster.is_temporary {
+            // A JVM that is killed would leave files in /tmp.
+            flags.push("-XX:-UsePerfData".to_owned());
+            flags.push(format!("-Djava.io.tmpdir={}", folder.display()));
         }
-    }?)
+        java.command(conf, &flags)
+    })?)
 }
 
 const TLS_ADDRESSES: &str = "tls-addresses";

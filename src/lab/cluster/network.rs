@@ -2,16 +2,20 @@
 //!
 //! A node that cannot read a hosts file, as on Java 8, stays on 127.0.0.1.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use super::error::{Result, refused};
 use super::model::{Cluster, Node, NodeId, list};
-use crate::ensemble::Release;
+use crate::client::Security;
 use crate::ensemble::relay::{Flow, Route, behind_relay};
+use crate::ensemble::{Ensemble, Peer, Peers, Relaying, Release, WhenStopped};
+
+/// The first TLS handshake of a JVM takes seconds on a busy machine.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The address of a node's quorum and election ports.
-pub(super) fn address(node: &Node) -> Ipv4Addr {
+fn address(node: &Node) -> Ipv4Addr {
     let [high, low] = node.id.to_be_bytes();
     if node.has_own_address { Ipv4Addr::new(127, 1, high, low) } else { Ipv4Addr::LOCALHOST }
 }
@@ -26,20 +30,37 @@ pub(super) fn member_host(cluster: &Cluster) -> &'static str {
     if cluster.has_relay { "localhost" } else { "127.0.0.1" }
 }
 
-/// All ways through the relay.
-pub(super) fn routes(cluster: &Cluster) -> Vec<Route> {
-    let mut routes = BTreeMap::new();
-    for (from, to) in pairs(cluster).filter(|(from, to)| address(from) != address(to)) {
-        let flow = Flow::cut_if(are_separated(cluster, from, to));
-        let traced = cluster.is_traced.then_some((from.id, to.id));
-        for route in Route::between(address(from), address(to), [to.quorum_port, to.election_port])
-        {
-            routes.insert(route.listen, Route { flow, traced, ..route });
-        }
+/// The nodes of the cluster in `dir`, whether they run or not.
+pub(super) fn ensemble(dir: &str, cluster: &Cluster, security: &Security) -> Ensemble {
+    let relaying = Relaying {
+        network: None,
+        is_traced: cluster.is_traced,
+        has_clients: cluster.relays_clients(),
+        // No command may be there to tell the relay of a node's end.
+        when_stopped: WhenStopped::Close,
+    };
+    let peer = |it: &Node| Peer::voter(it.id, "localhost", [it.quorum_port, it.election_port]);
+    let ports = Peers::of(cluster.nodes.iter().map(peer));
+    let mut ensemble: Ensemble = Ensemble::without_relay(dir.into(), ports, relaying);
+    ensemble.noun = "node";
+    for node in &cluster.nodes {
+        let mut new = ensemble.new_node(node.id, (Ipv4Addr::LOCALHOST, node.client_port).into());
+        new.detach();
+        new.own_address = node.has_own_address.then(|| address(node));
+        new.security = security.clone();
+        new.ask_timeout = ANSWER_TIMEOUT;
+        ensemble.nodes.insert(node.id, Box::new(new));
     }
-    let relayed = cluster.nodes.iter().filter(|_| cluster.relays_clients());
-    let of_clients = relayed.map(|node| Route::for_clients(node.id, node.client_port));
-    routes.into_values().chain(of_clients).collect()
+    ensemble
+}
+
+/// All ways through the relay.
+pub(super) fn routes(cluster: &Cluster) -> Result<Vec<Route>> {
+    let ensemble = ensemble("", cluster, &Security::default());
+    if !cluster.sides.is_empty() {
+        ensemble.partition(&cluster.sides, Flow::Cut)?;
+    }
+    Ok(ensemble.routes(None))
 }
 
 /// The cluster with this partition. The nodes that are not named form one more side.
@@ -160,7 +181,7 @@ mod tests {
 
     #[test]
     fn only_routes_between_the_sides_are_cut() {
-        let routes = routes(&partitioned(&three(), vec![vec![3]]).unwrap());
+        let routes = routes(&partitioned(&three(), vec![vec![3]]).unwrap()).unwrap();
         assert_eq!(
             (routes.len(), routes.iter().filter(|route| route.flow == Flow::Cut).count()),
             (12, 8)

@@ -1,22 +1,19 @@
 //! Asks nodes what they do now, and waits until they do what a command expects.
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 
 use super::directory::Directory;
 use super::error::Result;
-use super::model::{Cluster, Node, NodeId, Role};
+use super::model::{Cluster, NodeId, Role};
+use super::network::{self, ANSWER_TIMEOUT};
 use super::{credentials, plan, relay_control};
-use crate::client::{Endpoint, Security};
+use crate::client::Security;
 use crate::common::net::net_utils::HostPort;
-use crate::ensemble::{Srvr, roles};
+use crate::ensemble::{Ensemble, Srvr, roles};
 use crate::status::survey::Survey;
-use crate::status::verdict::Ensemble;
-
-/// The first TLS handshake of a JVM takes seconds on a busy machine.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::status::verdict;
 
 /// Reaches the nodes of one cluster.
 pub(super) struct Probe<'a> {
@@ -40,23 +37,12 @@ impl<'a> Probe<'a> {
         active(self.dir, cluster)
     }
 
-    pub(super) fn endpoint(&self, node: &Node) -> Endpoint {
-        Endpoint::from(SocketAddr::from((Ipv4Addr::LOCALHOST, node.client_port)))
-            .with(&self.security)
-    }
-
-    /// What a node does now. If it cannot answer, its mode is `stopped` or `paused`.
-    pub(super) fn state(&self, node: &Node) -> Srvr {
-        let mode = match self.dir.member(node.id).find() {
-            None => "stopped",
-            Some(process) if process.is_paused => "paused",
-            Some(_) => return Srvr::of(self.endpoint(node), ANSWER_TIMEOUT),
-        };
-        Srvr { mode: Some(mode.to_owned()), ..Srvr::default() }
+    pub(super) fn ensemble(&self, cluster: &Cluster) -> Ensemble {
+        network::ensemble(self.dir.path(), cluster, &self.security)
     }
 
     /// The ensemble as `zabkeeper status` finds it.
-    pub(super) fn survey(&self, cluster: &Cluster) -> Ensemble {
+    pub(super) fn survey(&self, cluster: &Cluster) -> verdict::Ensemble {
         let hosts = cluster.nodes.iter().map(|node| HostPort::new("127.0.0.1", node.client_port));
         let survey = Survey {
             security: self.security.clone(),
@@ -111,10 +97,9 @@ impl<'a> Probe<'a> {
         if timeout.is_zero() {
             return Ok(());
         }
+        let ensemble = self.ensemble(cluster);
         let ask = |id| {
-            if self.dir.member(id).find().is_none() {
-                bail!("node {id} has ended; {}", self.dir.member(id).log_tail());
-            }
+            let answer = ensemble.ask(id)?;
             let has_relay = relay_control::find(self.dir).is_some();
             let log = || relay_control::process(self.dir).log_tail();
             ensure!(
@@ -122,7 +107,7 @@ impl<'a> Probe<'a> {
                 "the relay has ended; {}",
                 log()
             );
-            Ok(self.state(cluster.node(id)?))
+            Ok(answer)
         };
         Ok(roles::await_answers(ids, timeout, complaint, ask, is_done)?)
     }

@@ -104,8 +104,9 @@ impl<'a> Ensemble<'a> {
         cluster: &Cluster,
         work: impl FnOnce(&mut ZooKeeper) -> std::result::Result<T, ClientError>,
     ) -> std::result::Result<T, ClientError> {
-        let node = cluster.nodes.iter().find(|node| self.probe.state(node).is_serving());
-        let endpoint = self.probe.endpoint(node.ok_or(ClientError::Timeout)?);
+        let node =
+            self.probe.ensemble(cluster).nodes.into_values().find(|it| it.srvr().is_serving());
+        let endpoint = node.ok_or(ClientError::Timeout)?.endpoint();
         let mut zk = ZooKeeper::connect(endpoint, SESSION_TIMEOUT_MS, CALL_TIMEOUT)?;
         zk.auth("digest", self.super_user.credentials())?;
         let result = work(&mut zk);

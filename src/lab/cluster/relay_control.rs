@@ -34,13 +34,13 @@ pub(super) fn find(dir: &Directory) -> Option<Running> {
 pub(super) fn is_needed(dir: &Directory, cluster: &Cluster) -> bool {
     cluster.relays_clients()
         || cluster.nodes.iter().any(|node| dir.member(node.id).find().is_some())
-            && !network::routes(cluster).is_empty()
+            && network::routes(cluster).is_ok_and(|routes| !routes.is_empty())
 }
 
 /// Makes the relay serve the routes of this cluster, and waits until it does.
 pub(super) fn update(dir: &Directory, cluster: &Cluster) -> Result {
     let routes: String =
-        network::routes(cluster).iter().map(|route| format!("{route}\n")).collect();
+        network::routes(cluster)?.iter().map(|route| format!("{route}\n")).collect();
     if routes.is_empty() {
         return end(dir, cluster);
     }

@@ -13,7 +13,6 @@ use super::error::{Result, refused};
 use super::model::{Cluster, NodeId};
 use super::plan;
 use super::probe::Probe;
-use crate::ensemble::{Srvr, roles};
 
 const NAMED: &str = "named";
 /// For commands without `--wait`.
@@ -132,13 +131,13 @@ impl Resolver<'_> {
 
     fn await_role(&self, cluster: &Cluster, word: &str) -> Result<NodeId> {
         let probe = Probe::new(self.dir, cluster)?;
+        let ensemble = probe.ensemble(cluster);
         let deadline = Instant::now() + self.timeout;
         loop {
-            let mut states = cluster.nodes.iter().map(|node| (node.id, probe.state(node)));
-            let has_role = |(_, state): &(NodeId, Srvr)| state.role() == word;
+            let has_role = |id: &NodeId| ensemble.ask(*id).is_ok_and(|state| state.role() == word);
             let found = match word {
-                "leader" => roles::leader(states),
-                _ => states.find(has_role).map(|(id, _)| id),
+                "leader" => ensemble.leader(),
+                _ => cluster.ids().into_iter().find(has_role),
             };
             let may_come = plan::has_majority(cluster, &probe.active(cluster))
                 && (word == "leader" || cluster.voters().count() > 1);

@@ -46,8 +46,9 @@ pub(super) struct Status<'a> {
 
 impl<'a> Status<'a> {
     pub(super) fn read(dir: &'a Directory, cluster: &'a Cluster) -> Result<Status<'a>> {
-        let probe = Probe::new(dir, cluster)?;
-        let states: Vec<Srvr> = cluster.nodes.iter().map(|node| probe.state(node)).collect();
+        let ensemble = Probe::new(dir, cluster)?.ensemble(cluster);
+        let nodes = cluster.nodes.iter().flat_map(|node| ensemble.node(node.id));
+        let states = Vec::from_iter(nodes.map(|node| node.srvr()));
         let has_page =
             dir.common_settings()?.get("admin.page.enabled").is_some_and(|on| on == "true");
         let rows = cluster.nodes.iter().zip(&states);

@@ -91,9 +91,3 @@ pub fn await_answers(
         sleep((waited / 20).clamp(PAUSE_MIN, PAUSE_MAX));
     }
 }
-
-/// The leader with the latest epoch. A replaced one may not know of its successor.
-pub fn leader<Id>(answers: impl IntoIterator<Item = (Id, Srvr)>) -> Option<Id> {
-    let leaders = answers.into_iter().filter(|(_, answer)| answer.is_leader());
-    leaders.max_by_key(|(_, answer)| answer.zxid).map(|(id, _)| id)
-}

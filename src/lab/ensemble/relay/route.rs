@@ -52,12 +52,6 @@ const FLOWS: [(Flow, &str); 6] = [
     (Flow::FrozenBack, "frozen-back"),
 ];
 
-impl Flow {
-    pub fn cut_if(is_cut: bool) -> Flow {
-        if is_cut { Flow::Cut } else { Flow::Open }
-    }
-}
-
 const KINDS: [(RouteKind, &str); 3] = [
     (RouteKind::Quorum, "quorum"),
     (RouteKind::Election, "election"),
