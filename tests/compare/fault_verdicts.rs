@@ -125,3 +125,12 @@ fn each_case_can_be_repeated_by_its_name() {
     assert!(draw(1, 20).starts_with(&draw(1, 5)));
     assert_ne!(draw(1, 5), draw(2, 5));
 }
+
+#[test]
+fn a_run_is_read_back_only_with_every_measure() {
+    let mut run = serde_json::json!(runs(Measure::LockReleaseMs, &[7], &[])[0]);
+    assert!(run["measures"]["dead_lock_ms"] == 7 && run["settled"] == false, "{run}");
+    assert_eq!(Run::parse(&run.to_string()).unwrap().get(Measure::LockReleaseMs), 7);
+    run["measures"].as_object_mut().unwrap().remove("lost_writes").unwrap();
+    assert!(Run::parse(&run.to_string()).is_none());
+}

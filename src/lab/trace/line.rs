@@ -3,6 +3,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value as Json, json};
 
 use super::message::{Content, Message, Value};
@@ -29,13 +30,15 @@ const DETAILS: [&str; 10] = [
 ];
 
 /// A message in a trace.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
+    #[serde(serialize_with = "write_time", deserialize_with = "read_time")]
     pub time: Timestamp,
     pub from: u16,
     pub to: u16,
     port: String,
     connection: u16,
+    #[serde(rename = "type")]
     kind: String,
     fields: Map<String, Json>,
 }
@@ -77,32 +80,12 @@ impl Line {
 
     /// Reads what [`Line::json`] has written.
     pub fn parse(bytes: &[u8]) -> Option<Line> {
-        let json: Json = serde_json::from_slice(bytes).ok()?;
-        let text = |name| json.get(name)?.as_str();
-        let number = |name| json.get(name)?.as_u64()?.try_into().ok();
-        Some(Line {
-            time: text("time")?.parse().ok()?,
-            from: number("from")?,
-            to: number("to")?,
-            port: text("port")?.to_owned(),
-            connection: number("connection")?,
-            kind: text("type")?.to_owned(),
-            fields: json.get("fields")?.as_object()?.clone(),
-        })
+        serde_json::from_slice(bytes).ok()
     }
 
-    /// One object, on one line.
+    /// One object, on one line, with its keys in the order of the alphabet.
     pub fn json(&self) -> String {
-        let json = json!({
-            "time": format!("{:.6}", self.time),
-            "from": self.from,
-            "to": self.to,
-            "port": self.port,
-            "connection": self.connection,
-            "type": self.kind,
-            "fields": self.fields,
-        });
-        json.to_string()
+        json!(self).to_string()
     }
 
     /// The time of day, in the local time zone.
@@ -135,6 +118,14 @@ impl fmt::Display for Line {
         let Line { from, to, port, .. } = self;
         write!(f, "{} {from} -> {to} {port:8} {}", self.clock(), self.summary())
     }
+}
+
+fn write_time<S: Serializer>(time: &Timestamp, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_str(&format_args!("{time:.6}"))
+}
+
+fn read_time<'de, D: Deserializer<'de>>(input: D) -> Result<Timestamp, D::Error> {
+    String::deserialize(input)?.parse().map_err(serde::de::Error::custom)
 }
 
 fn public_fields(content: &Content) -> Map<String, Json> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
-use serde_json::{Value, from_value, json};
+use serde::{Deserialize, Serialize};
 
 use super::case::name;
 
@@ -11,7 +11,8 @@ use super::case::name;
 pub const SESSION_TIMEOUT_MS: i32 = 6000;
 
 /// A figure of a run. Less is better.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[value(rename_all = "snake_case")]
 pub enum Measure {
     LostWrites,
@@ -24,6 +25,7 @@ pub enum Measure {
     Away,
     Expired,
     TwoOwnersMs,
+    #[serde(rename = "dead_lock_ms")]
     #[value(name = "dead_lock_ms")]
     LockReleaseMs,
     Errors,
@@ -63,8 +65,8 @@ pub const COMPARED: [(Measure, &str); 15] = [
 /// A state (`fault`, `served`, `waiting`, `away` or `lock`), with its start and end.
 pub type Span = (String, u64, u64);
 
-/// The result of one trial.
-#[derive(Debug, Clone, Default)]
+/// The result of one trial, as the trial prints it and the report has it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Run {
     /// Invariant: it has every measure.
     pub measures: BTreeMap<Measure, u64>,
@@ -72,6 +74,7 @@ pub struct Run {
     pub timeline: Vec<(String, Vec<Span>)>,
     pub length_ms: u64,
     /// False if the trial ended at its time limit, so that the times are lower bounds.
+    #[serde(rename = "settled")]
     pub has_settled: bool,
 }
 
@@ -112,30 +115,15 @@ impl Run {
     }
 
     /// The value of a measure.
-    #[expect(clippy::expect_used, reason = "`from_json` checks it")]
+    #[expect(clippy::expect_used, reason = "`parse` checks it")]
     pub fn get(&self, measure: Measure) -> u64 {
         *self.measures.get(&measure).expect("a run has every measure")
     }
 
-    /// The form in which a trial prints it, and the report has it.
-    pub fn to_json(&self) -> Value {
-        json!({
-            "measures": BTreeMap::from_iter(self.measures.iter().map(|(key, it)| (name(key), it))),
-            "timeline": self.timeline,
-            "length_ms": self.length_ms,
-            "settled": self.has_settled,
-        })
-    }
-
-    /// The reverse of [`Run::to_json`].
-    pub fn from_json(run: &Value) -> Option<Run> {
-        let entry = |key: &Measure| Some((*key, run.get("measures")?.get(name(key))?.as_u64()?));
-        Some(Run {
-            measures: Measure::value_variants().iter().map(entry).collect::<Option<_>>()?,
-            timeline: from_value(run.get("timeline")?.clone()).ok()?,
-            length_ms: run.get("length_ms")?.as_u64()?,
-            has_settled: run.get("settled")?.as_bool()?,
-        })
+    /// Reads a trial's line.
+    pub fn parse(line: &str) -> Option<Run> {
+        let is_whole = |run: &Run| run.measures.len() == Measure::value_variants().len();
+        serde_json::from_str(line).ok().filter(is_whole)
     }
 }
 

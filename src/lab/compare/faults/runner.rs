@@ -210,7 +210,7 @@ impl Runner {
         lines.find(|line| line == STARTED);
         drop(starting);
         let has_fault = lines.any(|line| line == FAULTS_BEGIN);
-        let run = lines.next().and_then(|line| Run::from_json(&line.parse().ok()?));
+        let run = lines.next().and_then(|line| Run::parse(&line));
         let end = trial.wait_with_output()?;
         let why = String::from_utf8_lossy(&end.stderr);
         let why = why.trim().trim_start_matches("zabkeeper compare: ");

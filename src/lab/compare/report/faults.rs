@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use crate::compare::faults::case::name;
-use crate::compare::faults::run::{COMPARED, Measure, Run, shown};
+use crate::compare::faults::run::{COMPARED, Measure, shown};
 use crate::compare::faults::runner::{Ensemble, Outcome, Series};
 use crate::compare::faults::settings::Settings;
 use crate::compare::faults::verdict::{Finding, ON_PURPOSE_PAGE, Verdict};
@@ -157,6 +157,6 @@ fn series_json(series: &Series) -> Value {
         "kept_logs": Vec::from_iter(series.kept_logs.iter().map(|dir| dir.to_string_lossy())),
         "retried": series.retried,
         "measures": Map::from_iter(series.findings.iter().map(finding)),
-        "runs": Vec::from_iter(series.runs.iter().map(Run::to_json)),
+        "runs": series.runs,
     })
 }

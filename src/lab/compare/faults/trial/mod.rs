@@ -129,7 +129,7 @@ pub fn run(args: &TrialArgs) -> anyhow::Result<()> {
     let fsync = trial.members.all().map(|it| it.fsync).fold(Duration::ZERO, Duration::max);
     let mut run = observation.to_run(1000 + 2 * fsync.as_millis() as u64);
     run.measures.extend(trial.heal_and_inspect(&observation)?);
-    console::print(&format!("{}\n", run.to_json()))?;
+    console::print(&format!("{}\n", serde_json::to_string(&run)?))?;
     match &args.logs_after_violation {
         Some(dir) if run.has_violation() => trial.members.copy_logs(dir),
         _ => Ok(()),
