@@ -10,6 +10,41 @@ use crate::compare::recording::replay::AS_RECORDED_PERCENT;
 pub(super) const ANSWER_PREFIX: &str = "answer:";
 
 const HELP: &str = "\
+Prefer `zkServer.sh rehearse`, which also reads java.env and knows the files that a start writes.
+Java tells most if it allows the word conf and has an admin port.
+
+The steps, and when they fail:
+  configuration  check-config finds an error, such as a port or a setting that differs from Java's
+  files          the doctor finds damage or missing transactions, or Java's open log was removed
+  trees          data, ACL, stat or children of a znode differ, or no application has a znode
+  answers        zabkeeper could refuse a request that this release takes; it names up to five paths
+  way-back       Java does not start on the files that zabkeeper has written, or a znode differs
+  start          a standalone copy with the real ports does not start, or differs from Java in a
+                 port, a word, a transfer or a timeout. It has no logins and no agents
+  replay         an answer differs, or the logs have no session of the recording
+Other differences are warnings. A difference in the data cannot be accepted. The result shows paths,
+but no values, ACLs or passwords. Its start times and sizes are only a rough guide.
+
+Fewer replies have the recorded code if the application depends on clients that were not recorded,
+on an expiry, or on ACLs of the scheme ip. A step of a replay is a line of `compare replay --print`.
+With --from, bring zoo.cfg and flags such as -Djute.maxbuffer, and run check-config beside Java too.
+
+The copies are standalone servers with a low priority, in a network namespace of their own. Nothing
+expires in them, and the kernel kills them first if memory runs short. Their directory has mode 700,
+and is removed also after a kill. For each byte of the uncompressed snapshot and its logs, the
+command asks for six bytes of disk and up to nine of memory. Many containers need --shared-network,
+which leaves out the step start. With --user, zkServer.sh still reads java.env and the service's
+files as root, so only root should be able to change those.
+
+The keys of --json:
+  ready, error   whether the exit code is 0, and why the rehearsal could not go on
+  steps          for each step its result (passed, failed, not run), counts, warnings and problems
+  beside_java    whether a running Java server was compared; java lists what it has shown
+  servers        version, start_ms and resident_bytes of java and zabkeeper
+  lines_to_add, accepted, not_checked, not_compared
+                 the lists of the text, the first by file
+  own_peak_bytes the memory of the command itself
+
 Examples:
   zabkeeper rehearse /etc/zookeeper/conf/zoo.cfg --recording app.zkrec
   zabkeeper rehearse zoo.cfg --from /backup/zk1 --java /opt/apache-zookeeper-3.8.6-bin
