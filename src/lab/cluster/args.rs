@@ -59,7 +59,11 @@ pub(super) enum Command {
   zabkeeper cluster start -n 5 --observers 1 --conf maxClientCnxns=0
   zabkeeper cluster start --tls --sasl --java 2=/opt/zookeeper-3.8.4 --port 2181
   zabkeeper cluster start --temporary --java all
-  zabkeeper cluster start 3")]
+  zabkeeper cluster start 3
+
+With --temporary, the JSON has servers and the fields of status --json. Without --tick, such a cluster
+notices a partition after 5 s. The client port of a stopped node closes connections instead of
+refusing them, because a relay stands before it.")]
     Start {
         #[command(flatten)]
         nodes: Nodes,
@@ -85,7 +89,11 @@ pub(super) enum Command {
     /// Restart without losing the quorum: each node when it may be stopped, the leader last
     #[command(after_help = "Examples:
   zabkeeper cluster roll
-  zabkeeper cluster roll --ours all")]
+  zabkeeper cluster roll --ours all
+
+First starts the named nodes that are stopped. Then restarts the observers, the followers and the
+leader, each when the one before has caught up. --wait is the timeout of each step, but a node has
+at least 30 s to exit. It is refused during a partition, and if a stop would lose the quorum.")]
     Roll {
         #[command(flatten)]
         nodes: Nodes,
@@ -123,7 +131,16 @@ pub(super) enum Command {
     /// Show the messages between the members: votes, synchronisation, proposals and commits
     #[command(after_help = "Examples:
   zabkeeper cluster trace -f
-  zabkeeper cluster start --trace --java 2; zabkeeper cluster trace --diagram election.svg")]
+  zabkeeper cluster start --trace --java 2; zabkeeper cluster trace --diagram election.svg
+
+The JSON has time, from, to, port, connection, type and fields. Beside packets, the types are:
+  HELLO, VOTE   the first message of an election connection, and a notification
+  SASL          a step of the authentication between members
+  SNAPSHOT      the stream that follows SNAP
+  CLOSE         the end of one direction of a connection, unless its caller has sent nothing
+  TLS           the start of an encrypted connection, of which nothing more is shown
+  UNKNOWN       a packet of an unknown type, which is passed on
+  UNDECODED     bytes that are no message, which are passed on too")]
     Trace(TraceArgs),
     /// Run the shell, connected to the cluster or to one node, with TLS and SASL set up
     #[command(after_help = "Examples:
@@ -186,7 +203,8 @@ pub(super) enum Command {
   zabkeeper cluster client expire 0x100003d7a2b0001 --dir DIRECTORY
   zabkeeper cluster client lose-reply 72057858080702465 --dir DIRECTORY
 
-With --tls only drop works, because the relay cannot read the sessions.")]
+With --tls only drop works, because the relay cannot read the sessions. An unknown session is
+refused, except by heal. expire waits up to a minute for an election, and fails if too few nodes run.")]
     Client {
         fault: ClientFault,
         /// The id of the client's session, in decimal or hexadecimal
