@@ -1,7 +1,7 @@
 //! The answers of an older Java release that zabkeeper does not give, and the znodes at which a client
 //! would meet them. Pure.
 //!
-//! The ids and releases are those of `docs/reference/java-releases.md`, which
+//! The ids and releases are those of `docs/start/migrate.md`, which
 //! `tests/ensemble/releases/answers.rs` measures.
 
 use std::collections::BTreeMap;
@@ -118,7 +118,7 @@ impl Affected {
         }
         if ([3, 6, 0]..[3, 9, 0]).contains(&release) {
             found.gaps.push(
-                "how clients remove persistent watches (watch-kinds in java-releases.md)"
+                "how clients remove persistent watches (watch-kinds in migrate.md)"
                     .to_owned(),
             );
         }
@@ -153,7 +153,7 @@ mod tests {
     use super::*;
     use crate::proto::Stat;
 
-    const PAGE: &str = include_str!("../../../docs/reference/java-releases.md");
+    const PAGE: &str = include_str!("../../../docs/start/migrate.md");
 
     #[test]
     fn each_change_is_named_for_the_releases_in_which_it_was_measured() {
