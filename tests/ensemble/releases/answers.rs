@@ -1,5 +1,6 @@
 //! Runs the scenarios of `compare` on other releases of Java's and on zabkeeper. Their differences must
-//! be exactly those that `docs/reference/java-releases.md` lists for the release.
+//! be exactly those that `docs/start/migrate.md` lists for the release.
+//! It leaves out malformed packets, operations that a release lacks, and the values of zxids.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,7 +22,7 @@ use crate::harness::release::Release;
 use crate::support::server::{Target, java_home};
 use crate::support::{LONG_SESSION_MS, TIMEOUT};
 
-const PAGE: &str = include_str!("../../../docs/reference/java-releases.md");
+const PAGE: &str = include_str!("../../../docs/start/migrate.md");
 
 macro_rules! releases {
     ($($name:ident: $version:literal,)*) => {$(
@@ -87,10 +88,10 @@ fn check(version: &'static str) {
     let Some(differences) = differences(version) else { return };
     let unknown =
         Vec::from_iter(differences.iter().filter(|(scenario, it)| row(scenario, it).is_none()));
-    assert!(unknown.is_empty(), "java-releases.md and RULES lack {unknown:#?}");
+    assert!(unknown.is_empty(), "migrate.md and RULES lack {unknown:#?}");
     let seen =
         BTreeSet::from_iter(differences.iter().filter_map(|(scenario, it)| row(scenario, it)));
-    assert_eq!(seen, listed(version), "as measured, and as java-releases.md has it");
+    assert_eq!(seen, listed(version), "as measured, and as migrate.md has it");
 }
 
 fn row(scenario: &str, difference: &Difference) -> Option<&'static str> {
