@@ -123,7 +123,7 @@ get_tools_of_all() { # TARGET_DIR
   optional_tool JMX_EXPORTER "a running jmx_exporter (its pages are compared as recorded)" ensure_jmx_exporters "$1"
   usual_tool PORCUPINE "Porcupine's check of linearizability" ensure_porcupine "$1"
   optional_tool KAFKA "the story of Kafka" ensure_application "$1" kafka
-  # Those of docs/reference/java-releases.md; scripts/test-java-releases.sh fetches a few more.
+  # Those of docs/start/migrate.md#answers-that-differ; scripts/test-java-releases.sh fetches a few more.
   for version in 3.4.14 3.5.10 3.6.4 3.7.2 3.8.3 3.8.4 3.8.6 3.9.1 3.9.2 3.9.7 3.10.0; do
     ensure_java_release "$1" "$version" || leave_out "tests beside ZooKeeper $version"
   done
