@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the container images and runs them: with podman, under systemd, and with the Helm chart on a
-# Kubernetes of one node. Ends with a verdict. It needs root, and no registry. See docs/start/kubernetes.md.
+# Kubernetes of one node. Ends with a verdict. It needs root, and no registry. See docs/start/containers.md.
 #
 #   scripts/test-kubernetes.sh [STEP...]
 #
