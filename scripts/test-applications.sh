@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs programs that depend on ZooKeeper on a local cluster of three, and ends with a verdict. Each works
 # while zabkeeper replaces Java's nodes, restarts, hands over, loses its leader, and is replaced by Java
-# again. The control is the same story with Java alone. See docs/start/applications.md.
+# again. The control is the same story with Java alone. It needs a JDK 17.
 #
 #   scripts/test-applications.sh [--short | --figures | --replay] [--only SERVER] [NAME...]
 #
@@ -10,6 +10,17 @@
 # --figures  no story: measures what the program's users wait for, on both servers; not for hbase
 # --replay   no story: records the program's traffic, and compares both servers' answers to it
 # --only     java or zabkeeper: leaves out the run on the other one
+#
+# A run fails if anything acknowledged is missing, on zabkeeper or back on Java. It also fails if a session
+# expires, or the program elects another controller, master or auditor, unless the step itself causes that.
+#
+# Kafka 3.9.2        3 brokers, 2,000 partitions with 3 replicas, acks=all, zookeeper.set.acl over TLS and SASL;
+#                    a killed controller, reassignment, zookeeper-shell, and the whole migration to KRaft
+# HBase 2.6.4        2 masters, 2 region servers, no HDFS, 50,000 rows, Kerberos; splits, a killed master and
+#                    region server, and zk_dump
+# BookKeeper 4.17.2  3 bookies, 20,000 ledgers; fencing, garbage collection, and recovery after a killed auditor
+# Helix 1.4.3        2 controllers, 3 participants, 10,000 partitions, a znode of 899 KB; an expired controller,
+#                    and a killed participant
 #
 # A figure is the median of five samples, by the method of docs/reference/benchmarks.md, without TLS or SASL:
 #
