@@ -55,6 +55,8 @@ Usage: $0 [--config DIR] COMMAND [CONFIG]
 
 Both checks are for a start by this script. Beside Debian's package of Java's server they are for
 a start by zabkeeper's Debian service. "--start script" or "--start service" chooses.
+The script reads your environment, zookeeper-env.sh and java.env. The service reads
+/etc/zookeeper/conf/environment and /etc/default/zookeeper. Settings of "systemctl edit" are not checked.
 
 CONFIG is a path, or the name of a file in DIR; by default $ZOOCFG.
 
