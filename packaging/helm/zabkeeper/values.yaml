@@ -1,4 +1,4 @@
-# docs/start/kubernetes.md says how to use these.
+# docs/start/containers.md#kubernetes says how to use these.
 
 # The voters, and the servers that do not vote. An upgrade may change both.
 members: 3
@@ -41,20 +41,23 @@ resources:
 persistence:
   size: 8Gi
   storageClass: ""
-  # A size gives the transaction log a volume of its own.
+  # A size gives the transaction log a volume of its own. You can set it only at the installation.
   logSize: ""
 
-# A size gives each member a volume, and a container that backs its data up there.
+# A size gives each member a volume, and a container that backs its data up there: see /backup/store in the
+# container "backup".
 backup:
   size: ""
   storageClass: ""
   keep: 7d
 
-# Lines of zoo.cfg, which replace the chart's.
+# Lines of zoo.cfg, which replace the chart's, as in --set 'config.log\.level=WARN'. treeMaxBytes, maxClientCnxns
+# and log.level are reloaded within about a minute. Other changes restart one pod after the other.
 config: {}
 
 # A secret whose key "password" is for the user "super", who may change the members. By default the chart
-# makes one. Tools that only render the chart, such as Argo CD, would make another each time.
+# makes one. Tools that only render the chart, such as Argo CD, would make another each time. A new password
+# needs no restart.
 superUser:
   secretName: ""
 
@@ -64,6 +67,8 @@ tls:
   clients:
     secretName: ""
     ca: {}
+    # TLS is on port 2281. With none, clients need no certificate, and the secret may lack ca.crt and the
+    # names of the pods, as those of ACME issuers do.
     clientAuth: need
     # Whether other pods may still use the port without TLS.
     allowPlain: false
@@ -71,11 +76,13 @@ tls:
     secretName: ""
     ca: {}
 
-# A secret whose key jaas.conf has the section Server.
+# A secret whose key jaas.conf has the section Server. With config.sessionRequireClientSASLAuth=true it also
+# needs a section Client, for the jobs and for commands in a pod.
 sasl:
   secretName: ""
 
-# For the Prometheus Operator: a ServiceMonitor, and a PrometheusRule with zabkeeper's alerts.
+# For the Prometheus Operator: a ServiceMonitor, and a PrometheusRule with zabkeeper's alerts. They also
+# report a pod that is missing or pending.
 monitoring:
   enabled: false
   labels: {}
