@@ -24,6 +24,33 @@ Examples:
   zabkeeper status zk1,zk2,zk3
   zabkeeper status zk1:2181,zk2:2181,zk3:2181 --can-stop 2 && ssh zk2 systemctl restart zookeeper
 
+Fields:
+  health    healthy, degraded, unknown or unavailable, as the exit codes 0, 1, 3 and 4
+  role      A leader with leaderServes=no appears as looking, and a silent server as down
+  lag       How many transactions the member is behind
+  sync_ms   The median and 99th percentile of the fsync time over ten seconds; not from Java
+  rtt_ms    The same for the leader's pings to the member; not from a Java leader
+  survives  How many more servers may fail in the worst case. It respects groups and weights, but
+            not oraclePath. If members have different configurations, each needs its quorum
+  tree      size_bytes, limit_bytes and full, if the leader has treeMaxBytes
+--json prints health, leader, survives, summary, tree, can_stop and servers. The summary warns of a
+nearly full tree, of rate limits, and of a disk or link with a median of 100 ms or more. These
+warnings do not change the exit code.
+
+Other members are looked for at the client address of their server.N lines, or at the named ports.
+Each gets srvr and a session, which costs up to three transactions. A member serves only if it
+answers a sync. A slow one is awaited if the leader or the quorum would otherwise seem missing.
+With --watch, or for a single server, the command does not wait for an election.
+
+Members that run zabkeeper get more checks. For others, the answer says what was not checked.
+  A voter must log a new transaction. Its disk is stuck if an fsync takes a second or more.
+  Each follower tries the other followers' election and quorum ports. The leader may be stopped only
+  if they could elect a successor. This misses a proxy, and a firewall that rejects the quorum port.
+  A voter whose files were changed counts neither for survives nor for --can-stop.
+
+--can-stop takes no lock. It never says yes if a voter cannot be found or refuses a session, if there
+is not exactly one leader, or if the servers have the different server.N lines of two ensembles.
+
 Exit codes:
   0  all members serve; with --can-stop: it may be stopped
   1  a quorum serves, but not all members; with --can-stop: it may not

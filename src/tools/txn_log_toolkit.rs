@@ -42,6 +42,10 @@ Examples:
   zabkeeper txn-log-toolkit data/version-2/log.100000001
   zabkeeper txn-log-toolkit --verify data/version-2/log.*
 
+--recover writes LOG.fixed, and --chop writes LOG.choppedN, where N is the zxid in decimal. Move such
+a copy out of version-2, because Java's server takes it for a log. A record longer than 64 MiB counts
+as damage, unless JVMFLAGS=-Djute.maxbuffer=BYTES allows it.
+
 Exit codes: 0 done; 1 wrong usage, an unreadable log, damage found by --verify, a failed --chop,
 or a copy of --recover that no server can read.
 ";

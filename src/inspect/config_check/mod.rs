@@ -69,8 +69,35 @@ use crate::proto::ServerId;
 
 const AFTER_HELP: &str = "\
 -Dname=value and the variables of zkServer.sh count as they do for a server.
-While Java's server runs with this configuration, its ports, words, directories, members and
-settings are compared.
+It loads the key stores, the JAAS file and the members with the server's own code. It checks host
+names (for five seconds at most), ports, the disk, the limits on files and threads, the permissions
+of secrets, expiring certificates and contradictory settings. It lists the log files of a logback or
+Log4j configuration, which zabkeeper would not write. Passwords and unknown keys' values are hidden.
+
+While Java's server runs with this configuration, that process is compared. The check uses only:
+  /proc, for its user, working directory, addresses, open files, locale and flags
+  the words srvr, ruok, conf, cons, dirs, envi, gtmk, isro, stat and mntr
+  the admin port's list of commands, configuration, voting_view and system_properties
+  a short session, if those do not tell the members, a required login or the session timeouts
+  with sslQuorum, a TLS handshake at each other member's election port, which Java may log
+If Java has only a port for TLS, it shows a client's certificate, or else the server's own.
+For the rest it uses Java's file as it is now, and the defaults of Java's release.
+
+These differences are errors:
+  another port or address, a word that only Java answers, or snapshot or restore on one side only
+  another data directory, key store or other file, or a relative path of one
+  other members, addresses, roles, groups or weights, or a member whose name does not resolve
+  a certificate that would be refused, or a Kerberos ticket that would not be renewed
+  another tickTime or session timeout, or a lower maxClientCnxns, initLimit or syncLimit
+  a setting that Java has not read, unless it is for speed, logs or the failover
+  a restriction that Java's release lacks, such as enforceQuota
+  a log or pid file that the start cannot write
+  a lost setting, or a lost KRB5_CONFIG or KRB5CCNAME
+These are only warnings:
+  a lost setting for speed, snapshots or logs, a lost TZ, or a property of the JVM without effect
+  another user or log file, or a word that only zabkeeper answers
+A port that the system has chosen for Java is a note. Flags that Java ignores, or that repeat a
+default, are left out. The JSON has linesToAdd, notCompared, and each finding's name for --accept.
 
 Example:
   zabkeeper check-config conf/zoo.cfg

@@ -33,7 +33,8 @@ use crate::loadgen::watch::WatchMode;
 /// server by several: --servers 127.0.0.1:2181,127.0.0.2:2181. Both sides need a file descriptor for
 /// each session, and the server needs `maxClientCnxns=0`.
 #[derive(Debug, Parser)]
-#[command(name = "zabkeeper bench", version, after_help = after_help("get --servers zk1:2181"))]
+#[command(name = "zabkeeper bench", version)]
+#[command(after_help = CONNECTION_HELP.to_owned() + &after_help("get --servers zk1:2181"))]
 pub struct BenchArgs {
     /// The workload or tool.
     #[command(subcommand)]
@@ -577,6 +578,12 @@ impl BenchArgs {
         BenchArgs::try_parse_from(std::iter::once(OsString::from("zabkeeper bench")).chain(args))
     }
 }
+
+const CONNECTION_HELP: &str = "\
+All named servers must answer, and there is no chroot. The workloads that require --servers do not
+read its variable. reconnect and maintenance do not log in again, so they refuse --auth-file and SASL.
+
+";
 
 fn after_help(example: &str) -> String {
     format!(

@@ -68,7 +68,8 @@ impl ZooKeeper {
     }
 
     /// Connects and resumes a session, on the same or another server.
-    /// [`ClientError::SessionExpired`] if the server no longer has it.
+    /// [`ClientError::SessionExpired`] if the server no longer has it. Logins and watches do not come
+    /// back, so repeat them.
     pub fn reattach(
         server: impl ToEndpoint,
         session_timeout_ms: i32,

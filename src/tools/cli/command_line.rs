@@ -48,6 +48,37 @@ wrong options. A command that changes data is not run if a part of its line woul
 ignored, and then the exit code is never 0. With --quiet, --json or --stop-on-error all
 mistakes that Java's shell only mentions are failures, such as \"Not connected\".
 
+create -p makes the missing parents one at a time, as empty persistent nodes. They and the node get
+the ACL of the nearest existing ancestor, which you must be allowed to read in full. An ACL that you
+name goes to the node, and to the parents as far as it is no more open than the ancestor's.
+
+Arguments and terminals use UTF-8, and piped commands UTF-8 or UTF-16. With -q, messages and events
+go to standard error, and a newline follows data only if a later command prints more. An event is
+printed before the output of a reply that it precedes, so the last line of `get` is the value.
+A `connect` that fails leaves no session, and it takes no login of an option to other servers.
+If the servers come from the variable, an unknown option gives exit code 2.
+If a server closes the connection without a reason, the shell sends srvr to check for a quorum.
+
+On a terminal, Tab completes commands and paths, and errors are red unless NO_COLOR is set. The
+history has mode 600, and never gets addauth, a command with more than one argument besides options,
+or a line that begins with a blank.
+
+With --json, a command's object has command, ok, and after a failure error: {code, message}. The
+code is a name such as NONODE, or null. An event has event, path, state and zxid. Zxids and session
+ids are strings in hex, and times are milliseconds since 1970. These are the further fields:
+  get                             data, and encoding: utf-8, base64 (not UTF-8, or -b) or hex (-x)
+  stat, and -s                    stat
+  ls                              children
+  ls -R, getEphemerals            paths
+  create                          path
+  getAllChildrenNumber            count
+  getAcl                          acl: [{scheme, id, perms}]
+  whoami                          identities: [{scheme, id}]
+  listquota                       quota: {count, bytes, countHardLimit, byteHardLimit},
+                                  and usage: {count, bytes}
+  config, reconfig                config
+  version, history, printwatches  a field of the same name
+
 Commands (`exit` is `quit`):
 ";
 

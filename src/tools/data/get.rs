@@ -15,6 +15,8 @@ Examples:
   zabkeeper get /app/config --servers zk1:2181 > config.json
   version=$(zabkeeper get /app/config --data-version)
 
+It calls sync first. On a terminal, bytes that are not UTF-8 are replaced.
+
 Exit codes: 0 printed; 1 not read, or there is no such znode; 2 wrong arguments.";
 
 /// Print the value of a znode of any ZooKeeper, byte for byte.

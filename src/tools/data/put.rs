@@ -31,6 +31,12 @@ Examples:
   v=$(zabkeeper get /app/config --data-version)
   zabkeeper get /app/config | sed s/8/9/ | zabkeeper put /app/config --if-version $v
 
+The input may have up to 256 MiB. Nothing changes if an empty input or a lone line end would erase a
+value, or if the request exceeds the server's jute.maxbuffer. An input that was cut short cannot be
+told from a whole one. If the connection ends during the write, the outcome is unknown, and the
+write is not repeated. --create fails if you may not read the ancestor's ACL in full. For another
+kind or ACL, create the znode with the shell first.
+
 Exit codes: 0 written; 1 not written, or the connection was lost; 2 wrong arguments.";
 
 /// Set the value of a znode of any ZooKeeper from a file or from standard input, byte for byte.

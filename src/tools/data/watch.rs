@@ -33,6 +33,14 @@ Examples:
   zabkeeper watch /app --servers zk1,zk2,zk3
   zabkeeper watch /app --json | jq -r 'select(.event == \"NodeDeleted\") | .path'
 
+Servers keep no past events, and a gap may begin right after the last printed change. So a script
+that keeps a copy should read the znodes after Watching, and again after each Reconnected. The
+command tries all named servers, and leaves one that is silent for --timeout (5 s).
+
+Events have no values, and a change of an ACL has no event. Java sends zxids from 3.9 on. In JSON,
+each line has event, path, zxid, message and time, which is the arrival in milliseconds since 1970.
+zxid and message may be null.
+
 Exit codes: 0 the output was closed; 1 the first watch could not be set; 2 wrong arguments.";
 
 /// Follow the changes of a znode and of all below it, until Ctrl-C.

@@ -18,6 +18,8 @@ Examples:
 
 Each row counts a node and all below it. Bytes are those of paths and data. Watches are those of
 the clients of the member that answers. Without any servers it asks localhost:8080.
+A watch on a missing node counts for the nearest ancestor. Writes continue during the count, so it
+may miss nodes that come or go meanwhile.
 
 Exit codes: 0 listed; 1 no member could list it; 2 wrong arguments.";
 

@@ -25,6 +25,21 @@ A limit applies to the requests that fit all of --address, --identity and --subt
 it. Each member counts alone, and forgets its limits when it restarts. Without these options the
 limits are listed.
 
+A new limit with the same selectors replaces the old one, and a member holds up to 64. They survive
+elections, and the list names the members that lack one. Each operation of a multi is a request.
+With --report-only, delayed counts the requests over the limit.
+
+A request over the limit waits, and so do all later ones of its connection. It waits for at most a
+quarter of the session timeout, so no session expires, not even that of a hung client: use
+`zabkeeper close-session` then. Waiting requests are dropped if the connection ends.
+
+Pings, logins, reconnections and watch events are not limited. To reduce events, limit the writer.
+A ping waits for the requests before it, so kazoo reconnects if those take a third of its timeout.
+It keeps its session, but they fail with a connection loss. Java's client stays connected.
+
+Only a limit with --address alone slows new sessions. One that would have to wait is refused if its
+address uses more than half of maxClientCnxns, which leaves room for reconnections.
+
 Exit codes: 0 done on all members; 1 not on all; 2 wrong arguments.";
 
 /// Slows clients down to a rate, without an error or a lost session.

@@ -16,6 +16,7 @@ Example:
   zabkeeper close-session --servers zk1 0x100003d7a2b0001
 
 Its ephemeral nodes are deleted. Most clients open a new session at once: see `zabkeeper limit`.
+The client's server or the leader must run zabkeeper; for a local session, the client's server must.
 
 Exit codes: 0 closed; 1 no member could close it; 2 wrong arguments.";
 
@@ -27,6 +28,10 @@ It applies log.level, log.level.*, log.slowRequestMs, treeMaxBytes, maxClientCnx
 admin.page.enabled, admin.jolokia.enabled and the super user's digest. A file with a mistake changes
 nothing. SIGHUP does the same on zabkeeper, and also applies admin.enableServer. Never send SIGHUP to
 Java's ZooKeeper: it ends the process.
+
+The log levels undo the admin command log_level, and have no effect if RUST_LOG or ZK_LOG_LEVEL is
+set. maxClientCnxns applies to new connections, and open ones keep the rights of an old digest.
+Only `zabkeeper reconfig` changes the members.
 
 Exit codes: 0 all changes are applied; 1 a file is wrong, a change needs a restart, or a member does
 not answer; 2 wrong arguments.";

@@ -20,8 +20,8 @@ Examples:
   zabkeeper sessions --servers zk1
   zabkeeper sessions --servers zk1 --owner /locks/reports
 
-Children are listed by their sequence numbers. With the usual lock the first one holds it, and the
-others wait. `zabkeeper close-session` frees it.
+The first 1,000 children are listed by their sequence numbers. With the usual lock the first one
+holds it, and the others wait. `zabkeeper close-session` frees it.
 
 Exit codes: 0 listed; 1 no session owns the node, or a member that may have it does not answer;
 2 wrong arguments.";

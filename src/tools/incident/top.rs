@@ -23,9 +23,16 @@ Examples:
   zabkeeper top --servers zk1
   zabkeeper top zk1:8080,zk2:8080 --once --sort bytes
 
-Figures are per second, over the last five. Load counts a read or a watch event as 1, a write as 5,
-and each KB as 1 more. PATH/* stands for the lighter nodes below PATH. The first letter of a column
-sorts by it, and q ends. Without a terminal it prints once.
+Figures are per second, over the last five. Load counts a read or a watch event as 1, a write or a
+new session as 5, and each KB as 1 more. Each operation of a multi is a request. A client's row has
+its busiest path and its first identity. sync_ms and rtt_ms are as in `zabkeeper status`.
+PATH/* stands for the nodes below PATH that an ACL hides, or that have less than 2 % of the traffic.
+Names are cut at 256 bytes, and paths after 16 levels.
+
+Each member always samples up to 2,048 requests and events a second, and prefers large ones. So light
+traffic is exact, and busy clients are within a few per cent. In a flood, quiet clients are rough.
+
+The first letter of a column sorts by it, and q ends. Without a terminal it prints once.
 
 Exit codes: 0 all members have answered; 1 not all; 2 wrong arguments.";
 

@@ -3,6 +3,7 @@
 mod data_dirs;
 mod faults;
 mod files;
+mod help;
 mod operators;
 mod output;
 mod playing;
@@ -37,7 +38,7 @@ use story::StoryArgs;
 /// Compares two ZooKeeper servers: their answers, and their files.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper compare", version, args_conflicts_with_subcommands = true)]
-#[command(after_help = after_help("--left java --right zabkeeper", SAME, DIFFERENT))]
+#[command(after_help = help::SCRIPTS.to_owned() + &after_help("--left java --right zabkeeper", SAME, DIFFERENT))]
 pub struct CompareArgs {
     /// Something other than scenarios and random sequences.
     #[command(subcommand)]
@@ -51,51 +52,37 @@ pub struct CompareArgs {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Hand data directories from server to server, and compare their content.
-    #[command(after_help = after_help("data-dirs --case snappy --direction left-right", SAME, DIFFERENT))]
+    #[command(after_help = help::DATA_DIRS.to_owned() + &after_help("data-dirs --case snappy --direction left-right", SAME, DIFFERENT))]
     DataDirs(DataDirsArgs),
     /// Compare admin commands, metrics for Prometheus and audit logs, in each role.
-    #[command(after_help = after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
+    #[command(after_help = help::OPERATORS.to_owned() + &after_help("operators --left java --right zabkeeper", SAME, DIFFERENT))]
     Operators(OperatorsArgs),
     /// Compare the answers of a leader, a follower, an observer and a read-only server.
-    #[command(after_help = after_help("roles --role leader,follower --chain upgrades", SAME, DIFFERENT))]
+    #[command(after_help = help::ROLES.to_owned() + &after_help("roles --role leader,follower --chain upgrades", SAME, DIFFERENT))]
     Roles(RolesArgs),
     /// Play your own story, from a text file, on ensembles of both, and compare what they do.
-    #[command(after_help = STORY_HELP.to_owned() + &after_help("story my.story --html story.html", "all steps succeed, and all differences are deliberate", "a step fails, there are other differences, or the command failed") + ", or a mistake in a story")]
+    #[command(after_help = help::STORY.to_owned() + &after_help("story my.story --html story.html", "all steps succeed, and all differences are deliberate", "a step fails, there are other differences, or the command failed") + ", or a mistake in a story")]
     Story(StoryArgs),
     /// Play the same stories on ensembles of both, and compare the messages between their members.
-    #[command(after_help = after_help("protocol --story writes,failover --html protocol.html", SAME, DIFFERENT))]
+    #[command(after_help = help::PROTOCOL.to_owned() + &after_help("protocol --story writes,failover --html protocol.html", SAME, DIFFERENT))]
     Protocol(ProtocolArgs),
     /// Run the same faults on ensembles of both and on a mixed one, and compare what clients notice.
-    #[command(after_help = faults::case_help() + &after_help("faults --case pause:leader:3s,fsync=5ms --html faults.html", "no case is worse, except on purpose", "a case is worse or could not run, or the command failed"))]
+    #[command(after_help = faults::case_help() + help::FAULTS + &after_help("faults --case pause:leader:3s,fsync=5ms --html faults.html", "no case is worse, except on purpose", "a case is worse or could not run, or the command failed"))]
     Faults(FaultsArgs),
     /// One run of `faults`, inside its namespaces.
     #[command(hide = true)]
     FaultTrial(TrialArgs),
     /// Record the traffic between clients and a server, as a proxy.
-    #[command(after_help = after_help("record --listen 127.0.0.1:2182 --to zk1:2181 --out app.zkrec", "recorded", "failed"))]
+    #[command(after_help = help::RECORD.to_owned() + &after_help("record --listen 127.0.0.1:2182 --to zk1:2181 --out app.zkrec", "recorded", "failed"))]
     Record(RecordArgs),
     /// Replay a recording on two servers, and compare them.
-    #[command(after_help = after_help("replay app.zkrec", SAME, DIFFERENT))]
+    #[command(after_help = help::REPLAY.to_owned() + &after_help("replay app.zkrec", SAME, DIFFERENT))]
     Replay(ReplayArgs),
     /// Write a comparison as a page, with the figures of scripts/bench-vs-java.sh.
-    #[command(after_help = after_help("report --json run.json --html page.html", SAME, DIFFERENT))]
+    #[command(after_help = help::REPORT.to_owned() + &after_help("report --json run.json --html page.html", SAME, DIFFERENT))]
     Report(ReportArgs),
 }
 
-const STORY_HELP: &str = "\
-A story has one step a line; docs/reference/compare-story.md has all of them:
-  servers 3
-  start
-  cli 1 create /a one
-  kill leader
-  expect leader 3
-  cli alice connect 3
-  cli alice get -w /a
-  expect answer one
-  cli 1 delete /a
-  expect event alice NodeDeleted /a
-
-";
 const SAME: &str = "all differences are deliberate";
 const DIFFERENT: &str = "there are other differences, or the command failed";
 
