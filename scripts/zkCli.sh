@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The shell: Java's bin/zkCli.sh. See docs/reference/shell.md.
+# The shell: Java's bin/zkCli.sh. See docs/reference/commands.md.
 
 if [ "${BASH_SOURCE:-$0}" = "$0" ]; then
   # If another shell has sourced this file, $0 is the caller, which must not run again.

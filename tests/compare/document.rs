@@ -1,11 +1,10 @@
-//! Keeps the table of docs/reference/differences.md equal to that of the code.
+//! Keeps the tables of docs/reference/differences.md equal to those of the code.
 //! `ZABKEEPER_BLESS=1` writes it.
 
 use std::fmt::Write;
 use std::path::Path;
 
 use zabkeeper::compare::protocol::deliberate::RULES;
-use zabkeeper::compare::story::SHIPPED;
 use zabkeeper::compare::verdict::deliberate::TABLE;
 
 /// The document with `table` after the mark of this name, up to the next heading.
@@ -22,12 +21,6 @@ fn deliberate() -> String {
         writeln!(table, "| `{}` | {} |", one.id, one.reason).unwrap();
     }
     table
-}
-
-fn stories() -> String {
-    let chosen = SHIPPED.iter().filter(|story| story.is_of_protocol);
-    let rows = chosen.map(|story| format!("| `{}` | {} |\n", story.name, story.about()));
-    format!("| Story | What happens |\n| --- | --- |\n{}", String::from_iter(rows))
 }
 
 fn rules() -> String {
@@ -54,6 +47,5 @@ fn check(document: &str, name: &str, table: &str) {
 #[test]
 fn the_tables_of_the_documents_are_those_of_the_code() {
     check("reference/differences.md", "DELIBERATE", &deliberate());
-    check("reference/compare-protocol.md", "STORIES", &stories());
-    check("reference/compare-protocol.md", "RULES", &rules());
+    check("reference/differences.md", "RULES", &rules());
 }

@@ -170,7 +170,7 @@ fn a_mistake_is_named_with_its_line_before_anything_starts() {
 
 #[test]
 fn the_stories_of_the_manual_are_valid_and_include_a_shipped_one() {
-    let page = include_str!("../../docs/reference/compare-story.md");
+    let page = include_str!("../../docs/reference/compare.md");
     let examples = page.split("```text\n").skip(1);
     let stories = examples.map(|it| parse("manual", it.split_once("```").unwrap().0).unwrap());
     assert!(stories.count() >= 4);

@@ -12,7 +12,7 @@ fn play(story: &str) -> String {
 
 #[test]
 fn the_examples_of_the_manual_with_named_clients_hold() {
-    let page = include_str!("../../docs/reference/compare-story.md");
+    let page = include_str!("../../docs/reference/compare.md");
     let examples = page.split("```text\n").skip(1).map(|it| it.split_once("```").unwrap().0);
     assert_eq!(examples.filter(|it| it.contains("cli alice")).map(play).count(), 2);
 }

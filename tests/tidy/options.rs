@@ -40,24 +40,38 @@ fn cell(text: &str) -> String {
     text.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*")
 }
 
+/// The type, unless the default shows it, and the places, unless both are possible.
+fn type_and_places(option: &ConfigOption) -> String {
+    let is_evident = ["int", "text", "lenient boolean"].contains(&option.kind);
+    let kind = (!is_evident).then(|| option.kind.to_owned());
+    let places = match option.property {
+        None if option.status == Status::Scripts => Some("env".to_owned()),
+        None => Some("file".to_owned()),
+        Some(name) if name == option.key => Some("-DKEY".to_owned()),
+        Some(name) if name == format!("zookeeper.{}", option.key) => None,
+        Some(name) => Some(format!("file, `-D{name}`")),
+    };
+    Vec::from_iter(kind.into_iter().chain(places)).join(", ")
+}
+
+/// Options with the same description share a row.
 fn table(options: &[&ConfigOption]) -> String {
-    let mut text =
-        String::from("| Key | Default | Meaning | Type | Set in |\n|---|---|---|---|---|\n");
+    let mut rows: Vec<(String, String)> = Vec::new();
     for option in options {
-        let ConfigOption { key, kind, .. } = option;
-        let place = match option.property {
-            None if option.status == Status::Scripts => "env".to_owned(),
-            None => "file".to_owned(),
-            Some(name) if name == *key => "-DKEY".to_owned(),
-            Some(name) if name == format!("zookeeper.{key}") => String::new(),
-            Some(name) => format!("file, `-D{name}`"),
-        };
         let scope = if option.scope == "ensemble" { " (E)" } else { "" };
-        let (default, meaning) = (cell(&option.default), cell(option.meaning));
-        let row = format!("| `{key}`{scope} | {default} | {meaning} | {kind} | {place}");
-        writeln!(text, "{} |", row.trim_end()).unwrap();
+        let key = format!("`{}`{scope}", option.key);
+        let mut cells = format!("{}|{}", cell(&option.default), cell(option.meaning));
+        let last = type_and_places(option);
+        if !last.is_empty() {
+            write!(cells, "|{last}").unwrap();
+        }
+        match rows.iter_mut().find(|(_, other)| *other == cells) {
+            Some((keys, _)) => write!(keys, ", {key}").unwrap(),
+            None => rows.push((key, cells)),
+        }
     }
-    text
+    let rows = rows.iter().map(|(keys, cells)| format!("|{keys}|{cells}|\n"));
+    format!("|Key|Default|Meaning|Type|\n|---|---|---|---|\n{}", String::from_iter(rows))
 }
 
 fn table_by_reason(options: &[&ConfigOption]) -> String {
@@ -66,12 +80,11 @@ fn table_by_reason(options: &[&ConfigOption]) -> String {
         let reason = if let Status::NoEffect(why) = option.status { why } else { "not in 3.9.4" };
         keys.entry(reason).or_default().push(option.key);
     }
-    let row = |(reason, keys): (&str, Vec<&str>)| {
-        format!("| `{}` | {} |\n", keys.join("`, `"), cell(reason))
-    };
+    let row =
+        |(reason, keys): (&str, Vec<&str>)| format!("|`{}`|{}|\n", keys.join("`, `"), cell(reason));
     let mut rows: Vec<String> = keys.into_iter().map(row).collect();
     rows.sort();
-    format!("| Keys | Why |\n|---|---|\n{}", rows.concat())
+    format!("|Keys|Why|\n|---|---|\n{}", rows.concat())
 }
 
 #[test]

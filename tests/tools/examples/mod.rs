@@ -22,7 +22,7 @@ fn the_examples_of_the_records_work() {
 
 #[test]
 fn the_manual_shows_the_examples_that_are_run() {
-    let page = include_str!("../../../docs/reference/rust.md");
+    let page = include_str!("../../../docs/reference/commands.md");
     for example in [include_str!("client.rs"), include_str!("proto.rs"), include_str!("jute.rs")] {
         assert!(page.contains(example), "the page lacks:\n{example}");
     }

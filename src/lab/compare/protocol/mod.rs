@@ -1,5 +1,4 @@
-//! Judges the messages between the members of ensembles. `docs/reference/compare-protocol.md` has the
-//! rules.
+//! Judges the messages between the members of ensembles. `compare protocol --help` has the rules.
 //!
 //! All of it is pure: `select` leaves out what depends on timing, `mask` replaces what depends on
 //! clocks, `deliberate` knows zabkeeper's differences, and `align` pairs the messages of both sides.

@@ -214,7 +214,7 @@ impl Report {
             RULES.iter().filter(|_| !self.sequences.is_empty()).map(|rule| Deliberate {
                 id: rule.id.to_owned(),
                 reason: rule.reason.replace('`', ""),
-                reference: "docs/reference/compare-protocol.md".to_owned(),
+                reference: "docs/reference/differences.md".to_owned(),
                 scenario: "protocol".to_owned(),
                 seen: self.sequences.iter().map(|sequence| sequence.count(rule.id)).sum(),
             });

@@ -1,4 +1,4 @@
-//! Stories: text files that say what happens to an ensemble. `docs/reference/compare-story.md` has
+//! Stories: text files that say what happens to an ensemble. `docs/reference/compare.md` has
 //! their language.
 //!
 //! `parse` turns a file into the steps of `model`. `player` carries them out on one side, with its
