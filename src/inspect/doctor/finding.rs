@@ -1,4 +1,4 @@
-//! The findings of the doctor. `docs/operate/repair.md` lists them, with the repairs.
+//! The findings of the doctor. [`HELP`] lists them, with the repairs.
 
 /// The severity of a finding. The worst one decides the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -158,3 +158,56 @@ pub(super) struct Finding {
     pub(super) kind: Kind,
     pub(super) text: String,
 }
+
+/// The findings and their repairs, for `--help`. Scripts read these names in the JSON.
+pub(super) const HELP: &str = "\
+The doctor runs the server's own recovery in memory. With too little memory it compares no digests.
+
+It advises emptying a member only if the intact members are a quorum, and have the newest transaction
+in that member's files. For that it needs each myid, and the voters from a zoo.cfg or /zookeeper/config.
+Members whose logs contradict each other never count towards the same quorum, and one that needs
+inspect-files counts towards none. A record with a wrong checksum counts by its position, not its zxid.
+--set-aside deletes nothing, refuses while the server runs, and never empties the only voter.
+
+The sign ! marks damage, ? marks transactions that may be missing, and - marks a note. These are the
+findings, their meanings and their usual repairs:
+  refused-configuration           the server refuses its configuration        correct-configuration
+  no-myid, same-myid              myid is missing, invalid or used twice      write-myid
+  port-taken                      another process has a port                  free-port
+  no-access                       the server's user cannot use some files     give-access
+  full-disk                       no space for the next log and snapshot      free-space
+  missing-directory               a disk may not be mounted                   find-data
+  mixed-directories               logs and snapshots have changed places      correct-directories
+  backup-folder                   a backup, not a data directory              verify-backup
+  unfinished-restore              a restore was interrupted                   restore-again
+  vanished-data                   epoch files, but no log and no snapshot     resync, find-data
+  displaced-data                  data in a folder that no server reads       inspect-files
+  wrong-name                      a file is not what its name says            inspect-files
+  unread-data (?)                 an unread file may hold transactions        inspect-files
+  log-copy                        a copy beside a log, such as log.6.bak      set-aside, inspect-files
+  left-over, foreign-log          unneeded files that stop a server           set-aside
+  broken-snapshot, old-damage     a damaged file that a start can do without  set-aside
+  packed-log                      a needed file was compressed                unpack
+  no-snapshot                     there are only logs                         replay-logs, resync
+  no-readable-snapshot            all snapshots are unreadable                replay-logs, resync
+  missing-transactions, lost-end  a log is missing or too short               resync
+  wrong-checksum                  a whole record has changed                  resync, fix-checksums
+  damaged-log, unreadable-file    other damage                                resync
+  copied-while-running            a log was copied while it grew              resync, cut-copy
+  wrong-tree                      the digest differs from the leader's        resync
+  incomplete-tree                 the logs do not complete a snapshot         resync
+  unreadable-epoch                an epoch file is wrong                      correct-epoch
+  lost-writes (?)                 the member has given up transactions
+  diverged                        its transactions differ from the others'    resync, choose-history
+  false-epoch                     it would win, and remove committed writes   resync, choose-history
+  foreign-files                   the files of another ensemble               find-own-data
+  older-files (?)                 too many members have an older state        copy-from, choose-history
+  no-log (?)                      no log reaches the newest state             find-logs
+  overruled-members (-)           the data have newer members than zoo.cfg    start, check-members
+
+The other findings are notes: no-data, snapshot-only, torn-end, unfinished-replacement, stale-epoch,
+uncommitted, stray-file, without-myid, port-closing, tree-not-built and in-use. Their repair is start,
+start-last (start it while the others serve) or none (the server runs).
+
+The repair resync empties the member. If the others cannot safely replace it, the repair is copy-from
+(copy the files of the member with the newest history) or restore (use a backup, or cut the log).";

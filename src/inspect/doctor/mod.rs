@@ -1,7 +1,6 @@
 //! `zabkeeper doctor`: reads the directories of a stopped server, or of all members of an ensemble.
 //! Reports their content and the damage, foresees the result of a start, and proposes repairs that
-//! lose no acknowledged data. Java has nothing like it. `docs/operate/repair.md` lists the findings and
-//! the repairs.
+//! lose no acknowledged data. Java has nothing like it. Its `--help` lists the findings and the repairs.
 //!
 //! It does not guess the result of a start: [`trial`] runs the server's own recovery over a disk
 //! that keeps all changes in memory.
@@ -68,6 +67,7 @@ const ROUNDS_MAX: usize = 5;
 /// Without --set-aside nothing is changed.
 #[derive(Parser)]
 #[command(name = NAME, verbatim_doc_comment, args_override_self = true, after_help = AFTER_HELP)]
+#[command(after_long_help = format!("{}\n\n{AFTER_HELP}", finding::HELP))]
 struct Args {
     /// For each server DATADIR, DATADIR:DATALOGDIR, or its zoo.cfg
     #[arg(value_name = "SERVER", required_unless_present = "conf")]

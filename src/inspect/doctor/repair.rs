@@ -1,5 +1,5 @@
 //! The repairs that the doctor knows. Commands stand in backticks, and the tests run them as they are printed.
-//! `docs/operate/repair.md` lists the repairs.
+//! [`HELP`](super::finding::HELP) lists the repairs.
 
 use std::path::{Path, PathBuf};
 

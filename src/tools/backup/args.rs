@@ -19,6 +19,37 @@ use crate::java_flags::system_properties;
 use crate::proto::Zxid;
 use crate::transfer::counters::CounterArgs;
 
+const BACKUP_NOTES: &str = "\
+The backup asks the server what it has served, with srvr, and a member also with a sync in a session.
+It finds the port in --conf, or in the configuration and flags of the server's process. At a port with
+only TLS, give it --ca and --cert if the server's certificate is not valid for clients, or if the
+server has no trust store. For a leader with leaderServes=no it asks a follower, at the client port of
+its server.N line or at the leader's port number. If neither fits, name a follower with --server.
+
+The backup is up to date in these cases:
+  - The server serves, and the backup has reached its last transaction.
+  - A standalone server is stopped, and its logs have no hole and reach the newest snapshot. The same
+    holds if it does not answer, and its process is seen to write to these very files.
+  - A member is stopped, its files are whole, and the other members of --conf have not gone on. The
+    metric then stays at its last transaction.
+It is never up to date with a member that runs without a leader or does not answer, and after that
+only a server's answer can show that it has caught up. Until then the metric stands still, `verify`
+fails, and `restore` asks for --history. A closed port at --server counts as a stop only if it has
+answered in the same run. The files of a stopped server do not show that its newest log was removed
+or cut, unless a snapshot or an earlier run has seen later transactions.
+
+--keep counts back from the server's last transaction, so a wrong clock removes nothing. The snapshot
+before the oldest kept state stays too. Old states are removed before anything is copied, which needs
+no free space. If that is interrupted, run it again with the same --keep; until then `verify` may
+report missing files. Without room for all new transactions, those older than --keep are skipped.
+
+A new history begins when the server's log has a gap, when the server has replaced transactions, and
+with a snapshot from the start of an epoch, which may hide a gap. A backup that was not running when a
+gap arose may lack states before it. Each transaction is copied once, and histories share files by
+hard links. A snapshot is copied only after the log has grown by the size of the previous one. A
+manifest may have 256 MiB. The group can read a backup if it may read the source, or if the folder
+above passes its group on (chmod g+s).";
+
 const BACKUP_HELP: &str = "\
 Example:
   zabkeeper backup --conf conf/zoo.cfg --to /mnt/backup --follow --keep 30d
@@ -46,6 +77,23 @@ Example:
 Exit codes: 0 the list is complete, even if it is empty; 1 changes may be missing from it, or
 there is no backup; 2 wrong arguments.";
 
+const RESTORE_NOTES: &str = "\
+Without --history, a restore of the newest state or of a time stops at a known doubt:
+  - The backup was not up to date at its end. For --to-time, it was more than a minute behind then, or
+    the time lies between two histories.
+  - The newest history lacks transactions of an earlier one. If it goes on in a new epoch there, that
+    is only noted, because leaders cut off what no quorum has.
+
+--to-server takes no chroot, and leaves quotas unchanged. It makes the checks of `zabkeeper import
+--overwrite`, and treats ACLs and sequence counters as that command's help says. If it may not read an
+existing node, it writes the others, and exits with 1.
+
+If the tree does not match the digests in the log, try a backup of another member. Java logs wrong
+digests if a path is not ASCII, and its file.encoding is not UTF-8, ASCII or Latin-1.
+
+From a snapshot file, sessions and ephemeral nodes are left out. The same holds for a snapshot that
+was taken during writes, and copied with --allow-missing-log.";
+
 const RESTORE_HELP: &str = "\
 Examples:
   zabkeeper restore --from /mnt/backup --to-time 2026-12-21T09:30:00Z --to-data-dir /var/lib/zookeeper
@@ -64,6 +112,7 @@ const FOR_SERVERS: [&str; 9] =
 /// ensemble, and keep the backup on another disk or machine.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper backup", args_conflicts_with_subcommands = true, after_help = BACKUP_HELP)]
+#[command(after_long_help = format!("{BACKUP_NOTES}\n\n{BACKUP_HELP}"))]
 pub(crate) struct BackupArgs {
     #[command(subcommand)]
     pub(super) command: Option<BackupCommand>,
@@ -74,6 +123,9 @@ pub(crate) struct BackupArgs {
 #[derive(Debug, Subcommand)]
 pub(super) enum BackupCommand {
     /// Print which states a backup has.
+    ///
+    /// With --json it prints `damaged` and `histories`. Each history has the `zxid` and `time` of its
+    /// `first` and `last` state, the time when it was last `up_to_date`, and a `doubt` or null.
     #[command(after_help = LIST_HELP)]
     List {
         #[command(flatten)]
@@ -197,6 +249,7 @@ pub(super) struct ShipArgs {
 /// on each.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper restore", after_help = RESTORE_HELP)]
+#[command(after_long_help = format!("{RESTORE_NOTES}\n\n{RESTORE_HELP}"))]
 pub(crate) struct RestoreArgs {
     /// The folder of the backup, or a snapshot file such as that of the admin command `snapshot`.
     #[arg(long, value_name = "PATH")]

@@ -19,6 +19,12 @@ use crate::common::text::order::compare_paths;
 use crate::connection::{ConnectionArgs, Connector, Servers};
 use crate::output::Output;
 
+const NOTES: &str = "\
+The ensemble of ZABKEEPER_SERVERS gets the login of the variables, and another one that of the options.
+Without such variables, both get the login of the options.
+
+The object of --json has the counts or an `error`, and a list `changes` with each `change` and `path`.";
+
 const HELP: &str = "\
 Examples:
   zabkeeper diff app.jsonl --servers zk1:2181
@@ -34,6 +40,7 @@ Exit codes: 0 no difference; 1 differences; 2 trouble, or wrong arguments.";
 /// changes, not as a snapshot.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper diff", after_help = HELP)]
+#[command(after_long_help = format!("{NOTES}\n\n{HELP}"))]
 pub(crate) struct DiffArgs {
     /// An export, - for standard input, or HOST:PORT,.../PATH. Without a path, that of the other side.
     first: String,

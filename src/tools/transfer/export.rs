@@ -17,6 +17,13 @@ use crate::connection::ConnectionArgs;
 use crate::output::Output;
 use crate::proto::{Acl, perms};
 
+const NOTES: &str = "\
+At the first protected node, the file on standard output is made private to its owner.
+
+With a chroot in --servers, the paths in arguments and in the file are relative to it, and messages
+show the full paths. After a lost connection, reads are repeated until --timeout. Both also hold for
+import and diff.";
+
 const HELP: &str = "\
 Examples:
   zabkeeper export /app --servers zk1:2181 > app.jsonl
@@ -31,6 +38,7 @@ Exit codes: 0 exported; 1 not exported, or only in part, which import refuses; 2
 /// subtree if its nodes must fit together.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper export", after_help = HELP)]
+#[command(after_long_help = format!("{NOTES}\n\n{HELP}"))]
 pub(crate) struct ExportArgs {
     /// The top of the subtree.
     #[arg(default_value = "/", value_parser = parse_path)]

@@ -23,6 +23,29 @@ use crate::proto::messages::GetAclResponse;
 use crate::proto::{Acl, Code};
 use crate::tree::quotas::PROC_ZOOKEEPER;
 
+const NOTES: &str = "\
+Nothing is written in these cases:
+  - The file is malformed or cut off, or it has nodes in /zookeeper.
+  - An existing node is ephemeral, or it differs and --overwrite is not given.
+  - An ACL has a scheme that the server lacks, or more entries than the server takes.
+  - A node above the subtree is missing, and the ACL of its nearest ancestor cannot be read.
+  - A node is too large for the server's jute.maxbuffer.
+To find that limit, its own login and the server's schemes, the command sends a long read, and setACL
+requests for /zookeeper/config that always fail. The server's log and audit log may show them. If it
+may not read some existing nodes, it writes the others, and then fails with the first one's name.
+
+A node's ACL may forbid the importer to create its children. Until they are written, that ACL gets the
+marker digest:zabkeeper-import:unfinished, and all permissions but DELETE for the importer's login.
+Nobody else gains access. Without --auth-file or SASL, the login is a random one, which is kept in
+~/.local/state/zabkeeper/import-login (or below XDG_STATE_HOME) for the run after an interruption. In a
+container that loses its files, pass a login of your own.
+
+Each parent's sequence counter is raised to that of the source, and above each child whose name ends
+with ten digits, unless those could all be past times in seconds. Each step creates and deletes the
+child zabkeeper-import in one multi, so the importer's entry there includes DELETE.
+
+The object of --json has the counts or an `error`, and a list `changes` with each `change` and `path`.";
+
 const HELP: &str = "\
 Examples:
   zabkeeper import app.jsonl --servers zk1:2181 --dry-run
@@ -38,6 +61,7 @@ Exit codes: 0 imported, or the dry run found no obstacle; 1 not imported, or onl
 /// Missing nodes above the subtree are created with the ACL of their nearest ancestor.
 #[derive(Debug, Parser)]
 #[command(name = "zabkeeper import", after_help = HELP)]
+#[command(after_long_help = format!("{NOTES}\n\n{HELP}"))]
 pub(crate) struct ImportArgs {
     /// The export, or - for standard input. What comes from a pipe is kept in TMPDIR meanwhile.
     #[arg(default_value = "-")]
