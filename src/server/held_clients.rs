@@ -3,6 +3,22 @@
 //! A client may keep its connection if nothing of it is in doubt: each write that was handled has
 //! its answer, no event is missing, and its session has not moved. `docs/internals/leader-change.md`
 //! has the argument.
+//!
+//! One connection is closed if:
+//! - it has a write in flight, or in a failover one that waits under `request_throttle_max_requests` or
+//!   behind very large writes. A planned hand-over avoids both, unless it times out;
+//! - it waits for a `sync` that the server is too busy to repeat, or may not under that limit;
+//! - its session has moved, or its client has been silent for two thirds of the timeout;
+//! - the leader has been silent for about half of the session timeout, to warn the client in time.
+//!
+//! All connections are closed if:
+//! - the member has had no leader for `leaderChange.holdTime`, or reaches no quorum in the election;
+//! - it was suspended, or it is an observer whose observer master has crashed or been cut off;
+//! - the new leader sends TRUNC or SNAP, or the member has missed a whole epoch;
+//! - 32 MiB of watch events are waiting;
+//! - the network or the disks are too slow for a quick failover, or the member's own disk is stuck;
+//! - the quorum that establishes the new leader includes a voter that has just restarted;
+//! - the next role serves only read-only clients, or none.
 
 use std::sync::Arc;
 

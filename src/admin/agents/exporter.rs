@@ -2,6 +2,9 @@
 //!
 //! The page has the series that the rules make of ZooKeeper's beans, and `process_*`. Unlike the real
 //! agent's, it has no `jvm_*`, and nothing from a JVM's own beans.
+//!
+//! From version 1.0 on, the agent adds `_total` to counters. If the version is unknown, 0.20.0 counts.
+//! Of its series about itself, `jmx_exporter_build_info` and `jmx_scrape_cached_beans` are missing.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! `ExporterConfig`: the YAML file of jmx_exporter (`JmxCollector.loadConfig`). Pure.
+//!
+//! `rules`, `lowercaseOutput*`, `inferCounterTypeFromName` and the lists to include or exclude work.
+//! `startDelaySeconds` causes no delay. Other features, such as `metricCustomizers`, get a warning.
 
 use serde_json::{Map, Value};
 use zabkeeper_net::sasl::java_regex;

@@ -2,6 +2,9 @@
 //! beans come from a [`BeanServer`].
 //!
 //! The status of HTTP is always 200; that of the request is in the answer.
+//!
+//! Of a request's options, `ignoreErrors` works for reads and `maxDepth` for lists. The others have no
+//! effect, and a `path` with `*` gets the status 400.
 
 use serde_json::{Map, Value, json};
 

@@ -1,5 +1,9 @@
 //! The ensemble as this member knows it, with or without a leader: from its learners, from the answers
 //! of the others, and from its connections for elections. The verdict is that of `zabkeeper status`.
+//!
+//! A member is missing since the end of its election connection. That may stay open when a whole machine
+//! fails, so the page then says "at least". A partitioned member may seem to serve for `syncLimit`. Links
+//! to other members assume that they serve the page on the same port.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -2,6 +2,9 @@
 //!
 //! The owner of the thread can shut down each connection, so the end of the server need not wait for
 //! a slow answer.
+//!
+//! Hosts in `http.nonProxyHosts`, such as `*.example.org|10.*`, bypass the proxy. So do loopback
+//! addresses, unless that list is set and empty.
 
 use std::io::{Error, ErrorKind, Result};
 use std::time::{Duration, Instant};

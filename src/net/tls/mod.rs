@@ -2,7 +2,8 @@
 //! and the contexts of new connections. The record layer is in
 //! [`common::net::wire`](crate::common::net::wire).
 //!
-//! `rustls` implements the protocol. The system's OpenSSL reads keys and verifies certificates.
+//! `rustls` implements the protocol, because it is faster with small records. The system's OpenSSL
+//! reads keys and verifies certificates.
 
 pub mod context;
 pub mod detection;

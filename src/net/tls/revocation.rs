@@ -3,6 +3,9 @@
 //! Each certificate of a path but the trusted one is checked. With `ocsp` its responder is asked
 //! first; if that gives no status, or without `ocsp`, its CRL decides. As in Java a certificate whose
 //! status cannot be had is refused. OpenSSL verifies both kinds of answers.
+//!
+//! Delta CRLs are not used, nor CRLs whose scope excludes the certificate or some reasons. The next
+//! distribution point is tried instead. A CRL's dates may be off by 15 minutes.
 
 use std::io;
 use std::time::{Duration, Instant};

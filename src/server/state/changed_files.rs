@@ -3,6 +3,38 @@
 //! The server does only what Java might do at that moment, which is to roll its log and take a
 //! snapshot. It does that early if only logs were lost. Any other change may be an operator's
 //! restore, so the server reports it and goes on.
+//!
+//! If only logs are lost, the thread that owns the log saves the data:
+//!
+//! 1. It waits 0.3 s and looks again, because `rm version-2/*` removes the logs first.
+//! 2. It writes a snapshot, and looks once more before that gets its name.
+//! 3. It logs the proposals again that the tree lacks. For this, records stay in memory until they are
+//!    applied. If a cut log remains, the new one begins with the snapshot's last transaction, so that
+//!    no start reads the cut one. It overwrites a cut log of the same name.
+//!
+//! Between roles the tree has the whole log, so that snapshot may have uncommitted transactions. If a
+//! leader cuts them off, the learner asks for the leader's snapshot. A log that a member finds damaged
+//! before an election counts as lost too.
+//!
+//! A regular snapshot waits until the tree has the end of a lost log, which no start could replay.
+//!
+//! While its files are changed, a server reads none of them. It takes its last proposals from memory,
+//! and sends no DIFF from the disk. In place of a TRUNC it asks for a snapshot. It writes nothing more
+//! into an open log that was cut or overwritten; Java writes on at its offset, where no start finds the
+//! records.
+//!
+//! An observer without a log looks at its files only between its roles. Epoch files are not watched.
+//!
+//! Only logs were lost if the directories are the same ones, the server's own newest snapshot is in
+//! place, nobody else's log or snapshot has appeared, and the open log was not renamed into another
+//! `version-2`. A server that was told to stop saves nothing. After any other change it does as Java does:
+//!
+//! | what comes next | the server |
+//! | --- | --- |
+//! | a stop | writes no snapshot, and does not hand its leadership over |
+//! | a regular snapshot | writes its tree into the directory that is there, and begins a new log |
+//! | a new log | creates it in the directory that is there, and exits without one |
+//! | an election | writes its epochs, and keeps its open log; without a directory a follower keeps trying, and a leader exits |
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,7 @@
 //! The options of Java's `Krb5LoginModule`, with the JDK's defaults, as the library wants them.
+//!
+//! Without `principal`, the owner of the ticket cache counts. For a keytab it is the user's name, unless
+//! `doNotPrompt=true`. The connecting side tries the modules in order, each with its ticket cache first.
 
 use std::ffi::{CStr, CString};
 use std::path::Path;
