@@ -118,7 +118,7 @@ use_binary() { # FILE
 }
 
 # The binary without its debug information, which is five times as long. With that file at the place that
-# docs/operate/logs.md names, backtraces and debuggers have names and lines again.
+# docs/operate/monitor.md names, backtraces and debuggers have names and lines again.
 make_binary() { # DEBUG_FILE
   if [ -n "$quick" ]; then
     "${binutils}strip" -o "$stage/zabkeeper" "$binary"

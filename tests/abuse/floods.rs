@@ -67,7 +67,7 @@ fn most_of_a_long_hello() -> Vec<u8> {
 }
 
 /// Some owe the answer to the server's first messages, and others the end of their own.
-/// docs/reference/security.md names the bounds: each connection's memory, and the time after which it is gone.
+/// docs/operate/security.md names the bounds: each connection's memory, and the time after which it is gone.
 #[test]
 fn handshakes_that_never_end_cost_little_and_end() {
     const UNKNOWN_CLIENTS: usize = 100;

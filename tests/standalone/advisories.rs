@@ -1,5 +1,5 @@
 //! Apache's advisories for the releases 3.9.6 and 3.9.7, each under its number. Java 3.9.4 has these
-//! faults, so only zabkeeper is asked. `docs/reference/security.md` lists these tests and those elsewhere.
+//! faults, so only zabkeeper is asked. `docs/operate/security.md` lists these tests and those elsewhere.
 
 use std::fs;
 

@@ -194,13 +194,13 @@ fn first_literal_argument(text: &str, line: usize, call: &str) -> Option<String>
     is_first.then(|| fixed.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned())
 }
 
-/// Each row of `docs/reference/security.md` needs a line in `vulnerabilities.tsv`: the number, a
+/// Each row of `docs/operate/security.md` needs a line in `vulnerabilities.tsv`: the number, a
 /// file and a test in it. That file has a comment with the number.
 #[test]
 fn published_vulnerabilities_have_their_tests() {
     let read = |path: &str| fs::read_to_string(root().join(path)).unwrap_or_default();
-    let (page, tests) =
-        (read("docs/reference/security.md"), read("tests/tidy/vulnerabilities.tsv"));
+    let page = read("docs/operate/security.md");
+    let tests = read("tests/tidy/vulnerabilities.tsv");
     let (mut tested, mut findings) = (BTreeSet::new(), Vec::new());
     for line in tests.lines() {
         let [number, file, name] = Vec::from_iter(line.split('\t'))[..] else { panic!("{line}") };

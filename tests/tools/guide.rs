@@ -1,4 +1,4 @@
-//! Follows `docs/operate/tls.md` and `sasl.md` with a new server, by the commands that stand there.
+//! Follows `docs/operate/security.md` with a new server, by the commands that stand there.
 
 use std::fs;
 use std::path::Path;
@@ -18,19 +18,14 @@ trap '"$BIN/zkServer.sh" stop' EXIT
 "#;
 
 /// These follow each other in the guide.
-const STEPS: [&str; 12] = [
+const STEPS: [&str; 7] = [
     "certificates",
     "client certificates",
-    "client files",
     "client port",
-    "client openssl",
-    "client shell",
-    "client acl",
+    "client check",
     "passwords",
     "passwords setting",
-    "passwords provider",
     "passwords client",
-    "passwords acl",
 ];
 
 #[test]
@@ -44,10 +39,7 @@ fn clients_get_tls_and_passwords_as_the_guide_says() {
     let path = dir.path().display();
     let conf = format!("dataDir={path}/data\nclientPort={plain}\nadmin.enableServer=false\n");
     fs::write(dir.path().join("zoo.cfg"), conf).unwrap();
-    let guide = concat!(
-        include_str!("../../docs/operate/tls.md"),
-        include_str!("../../docs/operate/sasl.md")
-    );
+    let guide = include_str!("../../docs/operate/security.md");
     let steps = STEPS.iter().map(|step| commands(guide, step)).collect::<String>();
     let steps = steps.replace("2181", &plain).replace("2281", &secure);
     let output = shell(&format!("exec 2>&1\n{NAMES}{steps}"))

@@ -28,7 +28,7 @@ const MANY: usize = 10_000;
 const NODE_IN_VIEW: &str = "(({ top }) => top >= 0 && top < innerHeight / 2)\
                             (document.querySelector('#node-card').getBoundingClientRect())";
 
-/// With `ZABKEEPER_SCREENSHOTS=1` it also makes the pictures of docs/operate/admin-server.md.
+/// With `ZABKEEPER_SCREENSHOTS=1` it also makes the pictures of docs/operate/monitor.md.
 #[test]
 fn page_shows_the_ensemble_and_the_tree_to_people() {
     let Some(browser) = Browser::start() else { return };
