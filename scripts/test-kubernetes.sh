@@ -15,7 +15,7 @@
 #
 # It covers these cases:
 #
-# - an installation, rolling upgrades, upgrades from the charts of 0.2.1 and 0.3.0, and the refusal
+# - an installation, rolling upgrades, an upgrade from the last release's chart, and the refusal
 #   of unsafe upgrades,
 # - the loss of the leader's pod, of all pods at once, and of a volume,
 # - growing from three members to five and back, and an observer,

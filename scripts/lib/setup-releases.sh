@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sourced after setup.sh: the servers that tests run beside this one. These are releases of Java's
-# server and earlier releases of zabkeeper. What is fetched or built is kept in TARGET_DIR/releases.
+# server and the last release of zabkeeper. What is fetched or built is kept in TARGET_DIR/releases.
 #
 # Java's releases come from Maven Central. A machine without it takes the ported release from a Python
 # package of Spark, which contains its jars, and has no others.

@@ -36,7 +36,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// As [`read`], for fields that earlier releases do not send.
+/// As [`read`], for fields that a sender may leave out.
 pub(super) fn read_present(input: &mut Input<'_>, layout: &Layout, fields: &mut Vec<Field>) {
     let _ = read(input, layout, fields); // The bytes of an incomplete field stay in `input`.
 }

@@ -28,7 +28,7 @@ pub const CURRENT_VERSION: i32 = 2;
 const VOUCH: &str = "\n# committed by a quorum";
 
 /// A learner adds this line to [ask](crate::failover::silence) whether others hear its leader. It comes
-/// first, because earlier releases look for `VOUCH` at the end.
+/// first, because readers look for `VOUCH` at the end.
 const SILENCE: &str = "\n# the leader is silent";
 
 /// The text of the active configuration, for other servers.
