@@ -71,6 +71,8 @@ const SOCKETS_ALLOWED: [&str; 6] = [
 
 #[path = "tidy/docs.rs"]
 mod docs;
+#[path = "tidy/invariants.rs"]
+mod invariants;
 #[path = "tidy/java_classes.rs"]
 mod java_classes;
 #[path = "tidy/modules.rs"]
