@@ -118,8 +118,7 @@ impl Affected {
         }
         if ([3, 6, 0]..[3, 9, 0]).contains(&release) {
             found.gaps.push(
-                "how clients remove persistent watches (watch-kinds in migrate.md)"
-                    .to_owned(),
+                "how clients remove persistent watches (watch-kinds in migrate.md)".to_owned(),
             );
         }
         let changes = Vec::from_iter(CHANGES.iter().filter(|it| (it.has_old_answer)(release)));
