@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs seeds of the simulator; see docs/internals/simulator.md.
+# Runs seeds of the simulator; see tests/sim/README.md.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Shows where a server's time goes, per operation: CPU by stage, by function and by system call, and
 # how often threads sleep, wake others, enter the kernel and allocate.
-# docs/internals/profiling.md describes the method.
+# An inlined function counts for its caller. CONTRIBUTING.md says how to compare two builds.
+# On tmpfs, each new log stops writes for about 0.1 s, because its preallocation takes memory.
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the fastest binary: the compiler sees a profile of servers under load (profile-guided
-# optimization). See docs/internals/profiling.md.
+# optimization).
 case "${BASH:-sh}" in sh | */sh) exec bash "$0" "$@" ;; esac # For "sh SCRIPT".
 set -euo pipefail
 

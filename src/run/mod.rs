@@ -1,4 +1,4 @@
-//! The process of a server: its start, its signals and its exit code. `docs/internals/start.md` follows
+//! The process of a server: its start, its signals and its exit code. `docs/internals/tour.md` follows
 //! the start beside Java's.
 
 mod admin;

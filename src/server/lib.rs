@@ -39,6 +39,17 @@
 //! To count them, start the servers with an `LD_PRELOAD` library whose `memcpy` and `memmove` log the
 //! size and the thread's name for each call of at least 9,000 bytes. Send 200 `setData` of 10,000
 //! bytes, one at a time, and divide the sum of the sizes by 2,000,000. A debug build is enough.
+//!
+//! # Designs that look odd
+//!
+//! | Design | Reason |
+//! | --- | --- |
+//! | A standalone `SyncThread` also applies. | On two cores, a further thread costs CPU time and throughput. |
+//! | Prep has a thread of its own, and no thread is pinned. | On two cores, merging it with `SyncThread` is slower, and pinning gains nothing. |
+//! | A stage yields before it sleeps or syncs. | Batches grow. Without it, 100 writers lose a third of their rate. |
+//! | Prep removes its own outstanding changes. | Otherwise two cores write to the same reference counts. |
+//! | A written znode's digest is computed twice. | The second time verifies Prep's prediction. |
+//! | A read is encoded into a buffer, and then copied. | The watch tables may not be locked under the outbox. Long data is not copied. |
 
 pub mod answer;
 pub mod audit;

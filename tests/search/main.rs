@@ -1,8 +1,27 @@
 //! Searches all orders of events in the elections of three voters, up to the start of the next epoch.
-//! `tests/README.md` says what that covers.
 //!
 //! `voter` drives the shipped state machines, `ensemble` has the steps and the rules, and `search` visits
 //! the states.
+//!
+//! Any vote may be lost, late or repeated. Each search runs with the default failover, and with
+//! `failover=java`.
+//!
+//! A *fault* is a restart, a stop, the end of a role, a silence of the leader, an early timeout, or at
+//! most one lost disk. One voter lags from the start, and one with all writes keeps running.
+//!
+//! | First state | Faults | With `--ignored` |
+//! | --- | --- | --- |
+//! | a new ensemble | 0 | 1 |
+//! | a cold start | 1 | 2 |
+//! | a serving ensemble | 2, or 3 if the highest id leads | 3 |
+//!
+//! A new epoch must have all acknowledged writes, and a winner the history that its votes name. A state
+//! in which only timeouts can help must lead to a leader. Where the states would be too many, only the
+//! empty voter applies its rule, as it does beside Java.
+//!
+//! The search does not cover the threads and sockets, for which it has a small driver of its own. Nor
+//! does it cover more voters, priorities, reconfigurations, the synchronisation, or a silence of
+//! `syncLimit`. A follower's FOLLOWERINFO and ACKEPOCH are one step. The simulator has all of these.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod ensemble;

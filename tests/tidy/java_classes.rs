@@ -1,4 +1,4 @@
-//! Keeps the index of Java's classes and the tour of the start in step with the source.
+//! Keeps the index of Java's classes and the tour in step with the source.
 
 use std::fs;
 
@@ -39,37 +39,48 @@ fn each_row_of_the_index_has_a_file_or_a_reason() {
     assert!(rows(&index).count() > 150, "the tables were not found");
     let mut findings = Vec::new();
     for (names, here) in rows(&index) {
-        if !here.contains("](../../src/") && !here.starts_with("None: ") {
+        if !has_files(names, here) && !here.starts_with("None: ") {
             findings.push(names.to_owned());
         }
     }
     report("rows with neither a file nor a reason", &findings);
 }
 
-/// The text of a link into the source is the file's path, or a function of that file in backticks.
+/// Whether a row begins with a file, or with a folder that has a file for each of its classes.
+fn has_files(names: &str, here: &str) -> bool {
+    let path = here.split([' ', ',', ';', ':']).next().unwrap();
+    let is_file = |path: &str| root().join("src").join(path).is_file();
+    let mut classes = names.split('`').skip(1).step_by(2);
+    is_file(path) || classes.all(|class| is_file(&format!("{path}{}.rs", snake_case(class))))
+}
+
+fn snake_case(class: &str) -> String {
+    let word = Regex::new("[A-Z]+[a-z0-9]*").unwrap();
+    let class = class.replace("ZooKeeper", "Zookeeper");
+    Vec::from_iter(word.find_iter(&class).map(|it| it.as_str().to_lowercase())).join("_")
+}
+
+/// A colon after a path leads to a function of that file.
 #[test]
-fn linked_files_exist_and_have_the_named_functions() {
-    let link = Regex::new(r"\[([^\]]+)\]\(\.\./\.\./src/([^)]+)\)").unwrap();
+fn named_files_exist_and_have_the_named_functions() {
+    let file = Regex::new(r"([a-z_]+/[a-z0-9_/]+\.rs)`?(?:: `(\w+)`)?").unwrap();
     let mut findings = Vec::new();
-    for name in ["java-classes.md", "start.md"] {
+    for (name, count_min) in [("java-classes.md", 100), ("tour.md", 20)] {
         let text = page(name);
-        assert!(link.find_iter(&text).count() > 40, "{name}: the links were not found");
-        for found in link.captures_iter(&text) {
-            let (whole, [label, path]) = found.extract();
-            let source = fs::read_to_string(root().join("src").join(path));
-            if !source.is_ok_and(|source| label == path || defines(&source, label)) {
-                findings.push(format!("{name}: {whole}"));
+        assert!(file.find_iter(&text).count() > count_min, "{name}: the files were not found");
+        for found in file.captures_iter(&text) {
+            let source = fs::read_to_string(root().join("src").join(&found[1]));
+            let has_function = |source: String| {
+                found.get(2).is_none_or(|function| defines(&source, function.as_str()))
+            };
+            if !source.is_ok_and(has_function) {
+                findings.push(format!("{name}: {}", &found[0]));
             }
         }
     }
     report("files or functions that do not exist", &findings);
 }
 
-fn defines(source: &str, label: &str) -> bool {
-    let label = label.trim_matches('`');
-    let pattern = match label.split_once("::") {
-        Some((owner, function)) => format!(r"(?s)impl {owner} .*fn {function}[(<]"),
-        None => format!("fn {label}[(<]"),
-    };
-    Regex::new(&pattern).unwrap().is_match(source)
+fn defines(source: &str, function: &str) -> bool {
+    Regex::new(&format!("fn {function}[(<]")).unwrap().is_match(source)
 }

@@ -21,9 +21,9 @@ fn files_with(pattern: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_manual_lists_each_file_that_calls_the_quick_failover() {
-    let page = fs::read_to_string(root().join("docs/internals/replication.md")).unwrap();
-    let table = String::from_iter(page.lines().filter(|line| line.starts_with('|')));
+fn the_crate_lists_each_file_that_calls_the_quick_failover() {
+    let head = fs::read_to_string(root().join("src/quorum/lib.rs")).unwrap();
+    let table = String::from_iter(head.lines().filter(|line| line.starts_with("//! |")));
     let mut files = port_files_with(r"\.(failover|holds)\b|client_hold::|\.pause\(");
     assert!(files.len() > 5, "the calls were not found");
     files.retain(|path| !table.contains(&format!("`{path}`")));

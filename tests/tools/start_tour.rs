@@ -1,24 +1,22 @@
-//! Runs the commands of the tour of the start, and checks its log lines and its table of threads.
+//! Runs the commands with which the tour shows a start, and checks its log lines and the table of threads.
 
 use crate::readme::run;
 use crate::support::guide::commands;
 
-const TOUR: &str = include_str!("../../docs/internals/start.md");
+const TOUR: &str = include_str!("../../docs/internals/tour.md");
+const THREADS: &str = include_str!("../../docs/internals/threads.md");
 
 /// The text from a heading to the next one.
-fn section(heading: &str) -> &'static str {
-    TOUR.split("\n## ").find(|section| section.starts_with(heading)).expect(heading)
+fn section(page: &'static str, heading: &str) -> &'static str {
+    page.split("\n## ").find(|section| section.starts_with(heading)).expect(heading)
 }
 
 /// Each step quotes a line of the log. The main thread writes its lines in the order of the steps.
-fn check_steps(section: &str, step_count: usize, log: &str) {
-    let steps = Vec::from_iter(section.split("\n**").skip(1));
+fn check_steps(steps: &[&str], step_count: usize, log: &str) {
     assert_eq!(steps.len(), step_count);
     let lines = Vec::from_iter(log.lines());
     let mut last_of_main = 0;
-    for step in steps {
-        let (_, rest) = step.split_once("Log: `").expect(step);
-        let (quoted, _) = rest.split_once('`').expect(step);
+    for quoted in steps {
         let Some(at) = lines.iter().position(|line| line.contains(quoted)) else {
             panic!("no line has {quoted:?}:\n{log}")
         };
@@ -30,17 +28,21 @@ fn check_steps(section: &str, step_count: usize, log: &str) {
     assert!(last_of_main > 0, "no line is from the main thread:\n{log}");
 }
 
+/// The name of a thread without its number, id or address.
+fn kind(name: &str) -> &str {
+    name.split(['"', '-', ':', '[', '(']).next().unwrap()
+}
+
 /// The table lists each running thread, and each listed thread runs, unless it is in parentheses.
 fn check_threads(dump: &str) {
     let names = dump.lines().filter_map(|line| line.strip_prefix('"'));
-    let running =
-        Vec::from_iter(names.filter_map(|name| name.split(['"', '-', ':', '[', '(']).next()));
+    let running = Vec::from_iter(names.map(kind));
     let mut listed = Vec::new();
-    for cell in section("The threads").lines().filter_map(|row| row.split(" | ").nth(2)) {
+    for cell in section(THREADS, "Threads").lines().filter_map(|row| row.split('|').nth(1)) {
         for name in cell.split('`').skip(1).step_by(2) {
             let is_temporary = cell.contains(&format!("(`{name}`)"));
-            assert!(is_temporary || running.contains(&name), "{name} does not run:\n{dump}");
-            listed.push(name);
+            assert!(is_temporary || running.contains(&kind(name)), "{name} does not run:\n{dump}");
+            listed.push(kind(name));
         }
     }
     assert!(listed.len() > 20, "the table was not found");
@@ -53,9 +55,11 @@ fn check_threads(dump: &str) {
 
 #[test]
 fn a_member_logs_each_step_and_has_the_listed_threads() {
-    assert_eq!(TOUR.matches("```sh").count(), 4, "each block is run");
-    let member = commands(TOUR, "member");
-    let threads = commands(TOUR, "threads");
+    assert_eq!(THREADS.matches("```sh").count(), 1, "each block is run");
+    // The tour begins with the variable `tour` and the function `cluster`.
+    let definitions = String::from_iter(commands(TOUR, "start").split_inclusive('\n').take(2));
+    let member = definitions + &commands(TOUR, "member");
+    let threads = commands(THREADS, "threads");
     // A leader starts this thread last, when it already serves.
     let await_threads = format!(
         "until grep -q '^.LeaderHeartbeat' \"$tour\"/?/log; do\n{threads}sleep 0.1; done\n"
@@ -67,12 +71,15 @@ fn a_member_logs_each_step_and_has_the_listed_threads() {
     let text =
         run(&format!("trap '{clean}' EXIT\n{member}{await_threads}{next}\n{threads}{next}\n{log}"));
     let [_, dump, log] = Vec::from_iter(text.split("=== next"))[..] else { panic!("{text}") };
-    check_steps(section("A member"), 14, log);
+    let rows = section(TOUR, "The start of a member").lines().filter(|it| it.starts_with("| `"));
+    check_steps(&Vec::from_iter(rows.filter_map(|row| row.rsplit('`').nth(1))), 14, log);
     check_threads(dump);
 }
 
 #[test]
 fn a_standalone_server_logs_each_step() {
     let log = run(&commands(TOUR, "standalone"));
-    check_steps(section("A standalone server"), 4, &log);
+    let (_, text) = section(TOUR, "The start of a standalone").split_once("it logs").unwrap();
+    let (sentence, _) = text.split_once(". ").unwrap();
+    check_steps(&Vec::from_iter(sentence.split('`').skip(1).step_by(2)), 4, &log);
 }

@@ -15,7 +15,8 @@ const TOUR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/internals/tour.md"
 fn the_commands_cause_an_election_and_each_kind_of_synchronisation() {
     let tour = fs::read_to_string(TOUR).unwrap();
     let steps = ["start", "election", "write", "diff", "trunc", "snap", "failure"];
-    assert_eq!(tour.matches("```sh").count(), steps.len() + 1, "each block is run");
+    // Beside these there are `clean`, and the two blocks that `start_tour.rs` runs.
+    assert_eq!(tour.matches("```sh").count(), steps.len() + 3, "each block is run");
     let mut parts = steps.map(|name| commands(&tour, name)).to_vec();
     parts.extend(["show .\n".to_owned(), "cluster trace\n".to_owned()]);
     let clean = commands(&tour, "clean");

@@ -4,6 +4,15 @@
 //! each thread holds, and panic on a violation; release builds carry no trace of ranks. They also
 //! refuse a second lock of the same rank, even a second read of the same `RwLock`: a writer that
 //! waits between the two reads would block it for ever.
+//!
+//! Locks are meant for work in memory. The known exceptions are `ActivatedConfig` while its file is
+//! written, `TlsOutgoing` during a non-blocking send, the rolling file's lock while `LogWriter` writes,
+//! and the lock of `RevocationCache` while it shuts its sockets down. The election holds its lock of
+//! the outgoing votes while the channel to `WorkerSender` is full, and that thread waits neither for
+//! this lock nor for a socket.
+//!
+//! Prep calls `Ensemble` while it holds the tree, so an implementation of that trait must not take
+//! `LeaderState`.
 
 pub mod change_signal;
 pub mod circular_blocking_queue;
@@ -18,7 +27,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::{Duration, Instant};
 
 /// All long-lived locks, in the order of taking. A thread that holds one may take those below it in
-/// this list. `docs/internals/threads.md` says which data each guards.
+/// this list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Rank {
@@ -26,7 +35,7 @@ pub enum Rank {
     ActivatedConfig = 10,
     /// The latest committed transactions.
     CommittedLog = 20,
-    /// Proposals of the leader.
+    /// The proposals of a leader, their ACKs and receivers; a follower's commits for its observers.
     LeaderState = 30,
     /// Pending changes of the prep stage.
     OutstandingChanges = 40,

@@ -1,4 +1,25 @@
 //! Asks one server for `srvr`, with limits on time and length: anything may listen at its address.
+//!
+//! zabkeeper's servers extend that word. With `treeMaxBytes`, `srvr` and `stat` end with
+//! `Tree size/limit: SIZE/LIMIT`, both in bytes.
+//!
+//! `srvr timings`, sent in one packet, adds the fsync time, and on a leader the round trip to each
+//! learner. Both are the median and the 99th percentile of the last ten seconds, in microseconds.
+//! `status` and the page send this only to zabkeeper servers. The answer also has `Server id: 1`,
+//! `Rate limits: 0` and `Admin server: 0.0.0.0:8080 http,https /commands` (or `off`), by which the commands
+//! find the admin port. It also has `Admin instance: HEX`, which that port must repeat in its answer to
+//! `configuration?instance=true`. While its files are changed, a server adds `Changed files: TEXT`.
+//!
+//! ```text
+//! Sync p50/p99 us: 310/1250
+//! Round trip 2 p50/p99 us: 95/180
+//! Unfinished sync ms: 0
+//! Synced zxid: 0x100000a0c
+//! ```
+//!
+//! If ` reach 1 2` follows the word, the member connects to the ports of these voters, each at most
+//! once a second. For each it adds a line such as `Reach 2: open`. If a port fails, the line has
+//! `election port` or `quorum port` in place of `open`.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};

@@ -1,4 +1,20 @@
 //! Decides when a leader expires a session. `docs/internals/leader-change.md` has the reasons.
+//!
+//! A member that was cut off together with a silent leader still answers its clients' pings. Until it
+//! is back, the timeout starts only when `syncLimit` has passed. The new leader knows from heartbeats
+//! which learners the old one had. If it has heard of the silent leader only from its followers, it
+//! waits for all members, and also for as long as those took to join it. A learner that returns through
+//! an observer master is not seen, so the wait then has its full length.
+//!
+//! Heartbeats name only the learners that are connected to the leader. So the new leader does not wait
+//! for the observers of a follower, or for a member that the old leader had already lost. Java's leader
+//! does not wait for a member that it cannot hear either.
+//!
+//! A leader without a quorum does not let a session reconnect whose timeout has passed.
+//!
+//! A client hears that its session has expired once a quorum has confirmed the leader. The leader does
+//! not wait for closeSession to commit. It answers a learner's reconnections in order, so all later
+//! ones would wait for the disks too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,7 +3,17 @@
 //! A client counts its session's timeout from the end of its connection, so a hold starts that clock
 //! late. That is safe only if the next leader gives sessions the same time more. Java's leaders do
 //! not. So the leader, who knows its voters, tells each learner the limit.
-//! `docs/internals/leader-change.md` has the whole argument.
+//!
+//! Only a voter that has joined this epoch can win the next election, so the limit is the lowest
+//! `leaderChange.holdTime` of those voters. It becomes 0 when no quick failover has been possible for a
+//! while. A hand-over counts only the voters that can be named, and its hold ends if an election
+//! follows.
+//!
+//! A voter could restart as Java, win, and delay nothing. A member that takes part in that election
+//! closes its connections when it joins the winner. One that is cut off cannot know, so it closes them
+//! if no quorum has answered it 0.4 s into an election, which is less than a JVM needs to start. If its
+//! packets are silently dropped at another moment, it holds for `leaderChange.holdTime`. Java's
+//! follower would keep its connections longer in that case, for `syncLimit`.
 
 /// The longest holds in ms. With 0, connections are closed at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

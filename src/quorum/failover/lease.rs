@@ -1,5 +1,16 @@
 //! A leader's permission for its followers to replace it before `syncLimit`, and its price: while they
 //! may have done so, the leader answers no client. [`silence`](super::silence) is the followers' side.
+//!
+//! A heartbeat gives the permission only if all of this holds:
+//!
+//! - The followers for which a failover would be quick are a quorum without the leader.
+//! - It would be quick for each connected learner, because its readers wait meanwhile.
+//! - All learners answer heartbeats. Java's servers do not.
+//! - Each client with an ephemeral znode has come to this leader. A change of leader restarts all
+//!   timeouts, so a dead client's lock is renewed once, but not by each further pause.
+//!
+//! The leader needs no lease if neither the last heartbeat that a quorum has answered nor a later one
+//! has given the permission.
 
 use std::collections::BTreeSet;
 

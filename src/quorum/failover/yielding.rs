@@ -2,6 +2,9 @@
 //!
 //! A server that *yields* names no candidate at first. It proposes itself after all if it hears of no
 //! such server within two timeouts, or within one after a vote for a shorter history.
+//!
+//! So a `last-resort` member waits 0.6 s for another candidate, or 0.2 s after it has seen one with
+//! less. It stands for election at once when a quorum has less history.
 
 use std::collections::BTreeSet;
 

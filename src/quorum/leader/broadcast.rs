@@ -3,6 +3,11 @@
 //!
 //! [`proposals`](crate::zab::proposals) decides. This file holds the lock around it, and puts
 //! its answers into the queues of the learners. [`forwarding`](super::forwarding) adds new ones.
+//!
+//! One probe follows each batch that has a `sync`, and covers all earlier requests. It goes to the
+//! followers whose ACKs count, and a follower that joins later gets a new one. The oracle counts only
+//! if it was read after the `sync` arrived. A waiting sync counts against `globalOutstandingLimit` of
+//! its client's server.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,15 @@
 //! The leader of an ensemble: it orders all changes, and brings its learners up to date.
+//!
+//! The waits between members have these limits:
+//!
+//! | Wait | At most |
+//! | --- | --- |
+//! | a leader, for a quorum to connect, to accept the epoch, to acknowledge NEWLEADER | `initLimit` each |
+//! | a handler, for each step of its learner's synchronisation | `initLimit` |
+//! | a handler, for the answer to a probe | a tick |
+//! | a leader, for a silent follower | `syncLimit`; without a quorum it then steps down |
+//! | a learner, for its leader | `initLimit`; after NEWLEADER `syncLimit`, or less if a quorum agrees |
+//! | a leader that a reconfiguration replaces, for its last replies and commits | a second each |
 
 mod ack_request_processor;
 mod broadcast;

@@ -1,5 +1,5 @@
 //! What zabkeeper adds to the packets between a leader and its learners.
-//! `docs/internals/extensions.md` has the layouts.
+//! `docs/internals/leader-change.md` has the layouts.
 //!
 //! A release only appends fields. So a reader ignores further bytes. Times are ms, and a negative one
 //! counts as 0.

@@ -1,5 +1,9 @@
 //! `LeaderSessionTracker`: the global sessions of the ensemble, which only the leader expires, and
 //! the local sessions of its own clients.
+//!
+//! The leader knows each session by the link of its member. A learner that has kept connections across
+//! a break of that link therefore claims their sessions, each with the zxid of its move. The leader
+//! grants a claim unless it has made a later move.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;

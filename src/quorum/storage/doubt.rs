@@ -10,6 +10,9 @@
 //!
 //! The start leaves the evidence in place, because the operator may still mount a disk or repair the files.
 //! A snapshot without epoch files and without an end mark is no loss: an operator has put it there.
+//!
+//! A voter that lacks files votes with the epoch of its data, or it would win against a voter that has
+//! more. The file `currentEpoch` stays as it is, because the logs may come back.
 
 use std::io;
 

@@ -9,6 +9,9 @@
 //!
 //! Java writes a snapshot before it serves, and operators' scripts rely on that. Here a role
 //! [catches up](SnapshotTaker::catch_up) while it serves, and leaves the rest to the next one.
+//!
+//! The retries back off from a second to five minutes. A TRUNC or SNAP replaces the tree, and removes
+//! the unfinished file of a paused snapshot.
 
 use std::io;
 use std::path::PathBuf;

@@ -12,6 +12,11 @@
 //!   check, where Java takes the directory for empty. Only a lone broken `snapshot.0` without logs
 //!   counts as nothing: a server was killed during its first start.
 //! - A start continues the newest log if earlier starts have ended before their snapshot did.
+//!
+//! A start or a role appends to the newest log once two logs are newer than the last snapshot. It also
+//! does so if an fsync takes 100 ms or more, because a new file takes two. After a crash, a successful
+//! recovery turns the unused blocks of a log into a hole. The log keeps its modification time, by which
+//! cleanup jobs sort.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -8,6 +8,9 @@
 //! A purge removes files under the lock of the snapshots' directory, as a learner
 //! [replaces](super::history::replaced) them. Otherwise it could remove the snapshot that a cut falls back
 //! to, or one from a leader that is older than those which it replaces.
+//!
+//! Each side waits up to a minute for that lock, and then fails. Java's own `zkCleanup.sh` takes no
+//! lock. That race is unsafe only if a leader takes the learner back to before all kept snapshots.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

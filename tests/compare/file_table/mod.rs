@@ -2,6 +2,20 @@
 //!
 //! `java.txt` has the trees that Java ends with, and `javas_trees_are_recorded` writes it.
 //! `ZABKEEPER_CASES=TEXT` chooses the cases that have this text in their line.
+//!
+//! | | Values |
+//! | --- | --- |
+//! | action | remove, cut to nothing, compress, move away, put an older copy in place, put another ensemble's files in place |
+//! | target | the newest log, all logs, the newest snapshot, all snapshots, the epoch files, `version-2`, `dataDir` |
+//! | moment | stopped, idle, under writes |
+//! | what follows | a stop, a kill, or a snapshot first |
+//!
+//! A standalone server gets all combinations, and each pair of values again with a separate `dataLogDir`.
+//! Ensembles get each pair of values, among which is that directory.
+//!
+//! Java's number of snapshots is random, and so is the moment at which zabkeeper notices a change. So
+//! the counts differ a little from run to run. This prints them:
+//! `scripts/test.sh -- --test compare the_whole_table -- --ignored --nocapture`.
 
 mod cases;
 mod run;

@@ -1,5 +1,9 @@
 //! Porcupine, a checker that is not ours, judges the random clients' history under faults and
 //! reconfigurations. `tests/porcupine` has its model.
+//!
+//! The model is a register with a version. It covers `setData`, multis, and reads after a `sync`, but
+//! no creates or deletes, and it sees no zxids. Each test also makes one read of its history stale,
+//! which Porcupine must reject.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -4,6 +4,11 @@
 //! [`libc`] replaces the functions of the C library in this program, so the product, `std` and all
 //! crates run unchanged. Their threads are real, but only one runs at a time ([`scheduler`]), and
 //! time passes only here. No decision may depend on an address or on the real clock.
+//!
+//! `shuttle`, `madsim` and `turmoil` replace types: the first those of `std::sync`, the others those of
+//! tokio. They would need other imports in every file, and substitutes for the crates' locks and
+//! channels. Replacing libc leaves the server's code unchanged. The hook before locks, and the switch
+//! for Java-like peers, exist only with the feature `testing`.
 
 mod descriptors;
 pub mod disk;

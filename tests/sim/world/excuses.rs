@@ -1,5 +1,8 @@
 //! The states in which no quorum can exist without an operator. Each is computed from the faults and the
 //! disks. A server's log proves nothing, because the server is what is being tested.
+//!
+//! `tests/ensemble/replication/javas_limits.rs` brings the real Java into states that are excused as
+//! its behaviour, here and in the monitor. A new excuse of that kind needs a test there.
 
 use std::collections::BTreeSet;
 

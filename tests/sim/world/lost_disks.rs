@@ -1,5 +1,8 @@
 //! At any restart a member may find one or both of its directories empty, or an older copy in their
 //! place. The monitor is asked first whether the ensemble can survive that.
+//!
+//! A disk is lost only if the ensemble can survive that, and not in seeds with reconfigurations. For an
+//! empty disk, another voter must have as much. For an older copy, each quorum must have such a voter.
 
 use std::collections::BTreeMap;
 

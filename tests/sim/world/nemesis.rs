@@ -1,5 +1,10 @@
 //! Chooses the faults. Each seed uses only some kinds, so that a rare kind is not always hidden by
 //! the others.
+//!
+//! Some faults aim at short moments: a pending reconfiguration, a synchronisation, a long write that is
+//! being synced, a leader that is replaced without noticing, an observer of a follower that has just
+//! joined, and one that hears of its promotion late. Others come in twos and threes, each at a step of
+//! the protocol that a log line marks.
 
 use zabkeeper::client::four_letter_word;
 

@@ -1,5 +1,8 @@
 //! Progress: once a quorum is healthy, writes succeed within a bound, whatever faults remain
 //! elsewhere, and without an operator.
+//!
+//! The bound is 2 × `initLimit` + `syncLimit` + `cnxTimeout`. At the end of the run, every member must
+//! accept a write.
 
 use std::collections::BTreeSet;
 use std::time::Instant;

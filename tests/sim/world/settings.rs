@@ -1,4 +1,8 @@
 //! What a seed chooses before anything runs: the members, their options, and the machines.
+//!
+//! Logs are short, so that they roll, and fuzzy snapshots and purges are frequent. In one ensemble of
+//! twenty, all servers have `failover=java`. In one of ten, each start of a server draws that setting.
+//! For time limits and excuses, such servers count as Java-like.
 
 use std::sync::atomic::Ordering;
 

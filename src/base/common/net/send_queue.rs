@@ -13,6 +13,9 @@
 //! | packets for a learner or the leader | the queue's own thread in [`SendQueue::run`], which may wait |
 //!
 //! `tests/model` runs this file through the possible orders of its threads' steps.
+//!
+//! With a channel, only the receiving thread could write to the socket. That costs a lone reader about
+//! 40 % of its rate, and writers up to a tenth.
 
 use std::net::Shutdown;
 use std::ops::{Deref, DerefMut};

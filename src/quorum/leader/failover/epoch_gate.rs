@@ -1,4 +1,7 @@
 //! Lets a winner give up before `initLimit`, on [evidence](crate::failover::epoch) that it gets no quorum.
+//!
+//! Java's servers have no rule for voters without data. For their sake, a winner never disconnects its
+//! followers because its own disk is slow.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,21 @@
 //! What the threads of a leader share for the quick failover: the [lease](crate::failover::lease), the
 //! moves of sessions, and the delay of their [expiry](crate::failover::expiry).
+//!
+//! A held connection may still deliver a write after its session has moved to another member. Java is
+//! safe because it closes that connection with its role. Here a member closes each connection whose
+//! session has a later move than the connection's own. So a move must survive its leader L:
+//!
+//! 1. Before L answers the reconnection, it waits until every possible quorum has a member that has
+//!    received the move, or that knows that it must not hold connections. L waits for no disk. A voter
+//!    that is synchronising also counts if L has not allowed it to hold, because it receives the move
+//!    before it serves.
+//! 2. A server logs all that it has received before it votes. So the next leader has the move, unless a
+//!    voter of its first quorum has restarted, has cut its log, or was not allowed to hold.
+//! 3. In those three cases, the next leader tells all members to close their connections. A member also
+//!    closes them if it has missed a whole epoch.
+//!
+//! The leader handles a learner's requests and reconnections in their order. As in Java, it cannot tell
+//! a follower from that follower's observers, so the promise does not cover a move among those.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Collects the voters' verdicts on their leader's tree, and acts on them.
 //! [`divergence`](crate::guards::divergence) has the rule.
+//!
+//! The leader tells all learners that have answered of a later confirmation, and an observer master
+//! tells its observers. Those that differ are disconnected, and come back for the snapshot.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,14 @@
 //! Decides whether a member holds its clients' connections when a role ends, and whether they go on
 //! in the next one. [`hold_times`](crate::failover::hold_times) has the rules.
+//!
+//! Waiting requests are dropped when the hold's time is over, because their clients may have sent newer
+//! ones elsewhere. A pause of the process just before the hold counts as part of that time. If a role
+//! ends while its server is suspended, the server closes its connections, because another leader may
+//! have served for long. A held request is also dropped if the client's close has arrived.
+//!
+//! Between its roles a member applies all of its log, so watches fire for proposals that the next
+//! leader may lack. Their events are therefore kept until a leader is established that has all of this
+//! member's history.
 
 use std::io;
 use std::sync::Arc;

@@ -11,6 +11,9 @@
 //!
 //! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
 //! purpose, the name changes durably.
+//!
+//! If `dataDir` is on another file system than the logs, writes do not wait for the new name after a
+//! roll.
 
 use std::path::Path;
 

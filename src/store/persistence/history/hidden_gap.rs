@@ -4,6 +4,12 @@
 //! Such a gap can lie after a torn tail, and before a log that begins an epoch. A snapshot proves it
 //! if it names a transaction in between. Otherwise the digests decide; the manual's page on storage
 //! has the table.
+//!
+//! A leader with another tree leaves the same digests as a gap. So a server takes a snapshot at the
+//! first mismatch in a role, and the next start does not replay the beginning of that epoch.
+//!
+//! In Java's directories only the name of a snapshot shows the hole that a SNAP has left. So a DIFF
+//! from the log crosses the start of an epoch only if a snapshot from before it is still there.
 
 use std::path::PathBuf;
 

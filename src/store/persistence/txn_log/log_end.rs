@@ -9,6 +9,37 @@
 //! The server finds the parts of a record by the lengths that it has written, and never searches a
 //! client's data. There is one exception: a file that does not end with a mark, as Java writes it,
 //! and that lacks a sector before other records.
+//!
+//! # What writers leave
+//!
+//! **Java** appends through a buffer to a file that is padded with zeros, and calls fsync once for each
+//! batch. A killed process leaves a prefix of a record. Java takes a missing last byte for the end of
+//! the file and never cuts such a tail off, so it stays in older files.
+//!
+//! **zabkeeper** writes a large batch with `pwrite(v)`, which leaves a prefix too. If the log is
+//! mapped, a batch below 4 KiB is copied into the mapping, and the process may die between any two
+//! stores. So each record is written payload first, then length, checksum and last byte. At every
+//! instant its length is 0 or its last byte is missing, and nothing follows it. One `fdatasync` ends
+//! the batch. A new file begins only after the last one is synced.
+//!
+//! **A power failure** may keep any subset of the sectors of the batch that was being synced; the
+//! others are still zeros. So a record may lack its beginning, middle or end, and whole records may
+//! follow it.
+//!
+//! # Lost sectors without a mark
+//!
+//! Only in such a log could a client's data influence the verdict: its record would have to embed a
+//! thousand records, and a power failure would have to keep those, and lose the record's beginning or
+//! end. That counts as damage.
+//!
+//! A standalone server, or the only voter, applies only what it has synced, unless it has
+//! `forceSync=no`. So the lost sector is damage if its snapshot has the transaction. A member with
+//! other voters applies what a quorum has synced, and its snapshot may be ahead of its own log. At its
+//! start it cuts the log. It then lacks files if the log ends before `syncedTo`, and otherwise counts
+//! as empty. Java stops reading at the sector, and leaves the file as it is.
+//!
+//! Two cases show damage on every server: the snapshot's zxid has the counter 0, because the log is
+//! synced before an epoch begins; or the server is running, because then no power has failed.
 
 use super::log_reader::{
     FILE_HEADER_BYTES, LogReader, RECORD_BYTES_MAX, RECORD_HEAD_BYTES, RECORD_TRAILER, RecordHead,

@@ -1,6 +1,11 @@
 //! Reads the records of a log as they stand in the file, from any place on, while a server may be
 //! writing it. For programs that copy logs: [`TxnLogIterator`](crate::persistence::TxnLogIterator) always begins
 //! at the front, and gives transactions, not bytes.
+//!
+//! The doctor, backups, the log toolkit and a leader read logs that grow meanwhile. A record that was
+//! completed between two reads looks damaged, so they read it again before any verdict. That suffices,
+//! because a record's last byte is written last, and later records after it: a reader that has seen
+//! either finds the whole record the second time.
 
 use super::log_reader::{FILE_HEADER_BYTES, LogReader, RECORD_HEAD_BYTES};
 use crate::jute::{Input, Jute};

@@ -10,6 +10,13 @@
 //!
 //! Java writes no marks, and stops reading at the empty head. A mark lets the reader tell a batch
 //! that a power failure has torn from damage to synced data; see [`log_end`](super::log_end).
+//!
+//! The mark of a closed file covers all of it. If a power failure loses the newest mark, its batch was
+//! never synced.
+//!
+//! After a failed `fdatasync` the server exits, but Linux keeps the unwritten pages in its cache and
+//! marks them clean. So at startup the server rewrites the records after the mark's offset, and then
+//! calls fsync. Java does not, and may vote with transactions that its disk lacks.
 
 /// The bytes after the last record, including the empty head. Shorter than the shortest record, so
 /// the last byte of a new record never lies inside the mark that the record overwrites.

@@ -1,5 +1,10 @@
 //! The control: the same faults with `failover=java` and with the default, which must not be clearly
 //! worse for clients. It is the simulator's form of `zabkeeper compare faults`.
+//!
+//! If the default looks worse, both runs are repeated. The seed fails if six runs of the default are
+//! all worse than all six of the control, in the same measure. So it misses a disadvantage that shows
+//! only in some runs. The control is our own server: only `compare faults` shows whether
+//! `failover=java` behaves like Java.
 
 mod case;
 mod measures;

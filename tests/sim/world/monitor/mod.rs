@@ -4,6 +4,9 @@
 //! [`wire`], [`connections`] and [`stored`] read the bytes. [`history`] knows what was proposed and
 //! committed, and [`roles`] who serves. [`link`], [`votes`] and [`disks`] have the rules of Zab, and
 //! [`sessions`], [`holds`] and [`silence`] those about clients and time. [`at_rest`] checks the end of a run.
+//!
+//! These checks stop if a leader takes members from `.dynamic.next` that are in no log, because the
+//! monitor then cannot know the quorums.
 
 mod at_rest;
 mod connections;
