@@ -55,9 +55,9 @@ fn has_files(names: &str, here: &str) -> bool {
 }
 
 fn snake_case(class: &str) -> String {
-    let word = Regex::new("[A-Z]+[a-z0-9]*").unwrap();
+    let boundary = Regex::new("([a-z0-9])([A-Z])|([A-Z])([A-Z][a-z])").unwrap();
     let class = class.replace("ZooKeeper", "Zookeeper");
-    Vec::from_iter(word.find_iter(&class).map(|it| it.as_str().to_lowercase())).join("_")
+    boundary.replace_all(&class, "${1}${3}_${2}${4}").to_lowercase()
 }
 
 /// A colon after a path leads to a function of that file.

@@ -75,7 +75,7 @@ of secrets, expiring certificates and contradictory settings. It lists the log f
 Log4j configuration, which zabkeeper would not write. Passwords and unknown keys' values are hidden.
 
 While Java's server runs with this configuration, that process is compared. The check uses only:
-  /proc, for its user, working directory, addresses, open files, locale and flags
+  what the system shows of its user, working directory, addresses, open files, locale and flags
   the words srvr, ruok, conf, cons, dirs, envi, gtmk, isro, stat and mntr
   the admin port's list of commands, configuration, voting_view and system_properties
   a short session, if those do not tell the members, a required login or the session timeouts
