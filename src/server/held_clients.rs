@@ -5,8 +5,10 @@
 //! has the argument.
 //!
 //! One connection is closed if:
-//! - it has a write in flight, or in a failover one that waits under `request_throttle_max_requests` or
-//!   behind very large writes. A planned hand-over avoids both, unless it times out;
+//! - it has a write in flight. A planned hand-over avoids that, unless it times out;
+//! - its request has waited for more than `leaderChange.holdTime`. One that waits for a place in the chain
+//!   (under `request_throttle_max_requests`, or behind large writes) is held like any other, in a
+//!   failover as in a hand-over, but the time that it has already waited counts;
 //! - it waits for a `sync` that the server is too busy to repeat, or may not under that limit;
 //! - its session has moved, or its client has been silent for two thirds of the timeout;
 //! - the leader has been silent for about half of the session timeout, to warn the client in time.
