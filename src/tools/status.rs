@@ -53,7 +53,8 @@ is not exactly one leader, or if the servers have the different server.N lines o
 
 Exit codes:
   0  all members serve; with --can-stop: it may be stopped
-  1  a quorum serves, but not all members; with --can-stop: it may not
+  1  a quorum serves, but not all members, or a voter's disk is stuck, or a follower cannot reach
+     another; with --can-stop: it may not
   2  wrong usage or settings
   3  it cannot be told
   4  no quorum serves";
