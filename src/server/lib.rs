@@ -40,6 +40,9 @@
 //! size and the thread's name for each call of at least 9,000 bytes. Send 200 `setData` of 10,000
 //! bytes, one at a time, and divide the sum of the sizes by 2,000,000. A debug build is enough.
 //!
+//! In an ensemble, about half of a small write's CPU time is the kernel's, for the reply and the fsyncs.
+//! A lone write also pays for waking each thread, and for a page fault in the mapped log.
+//!
 //! # Designs that look odd
 //!
 //! | Design | Reason |

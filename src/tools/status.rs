@@ -52,9 +52,9 @@ Members that run zabkeeper get more checks. For others, the answer says what was
 is not exactly one leader, or if the servers have the different server.N lines of two ensembles.
 
 Exit codes:
-  0  all members serve; with --can-stop: it may be stopped
-  1  a quorum serves, but not all members, or a voter's disk is stuck, or a follower cannot reach
-     another; with --can-stop: it may not
+  0  all members serve, and pass the checks; with --can-stop: it may be stopped
+  1  a quorum serves, but a member does not, has a stuck disk, or cannot be reached by a follower;
+     with --can-stop: it may not
   2  wrong usage or settings
   3  it cannot be told
   4  no quorum serves";

@@ -23,7 +23,9 @@ The steps, and when they fail:
                  port, a word, a transfer or a timeout. It has no logins and no agents
   replay         an answer differs, or the logs have no session of the recording
 Other differences are warnings. A difference in the data cannot be accepted. The result shows paths,
-but no values, ACLs or passwords. Its start times and sizes are only a rough guide.
+but no values, ACLs or passwords. Its start times and sizes are only a rough guide, because Java's
+copy uses the serial collector. The step answers cannot know which client has which login, so check
+the clients of its paths. Without a running Java server, a lost flag or newest log does not show.
 
 Fewer replies have the recorded code if the application depends on clients that were not recorded,
 on an expiry, or on ACLs of the scheme ip. A step of a replay is a line of `compare replay --print`.
@@ -38,7 +40,8 @@ files as root, so only root should be able to change those.
 
 The keys of --json:
   ready, error   whether the exit code is 0, and why the rehearsal could not go on
-  steps          for each step its result (passed, failed, not run), counts, warnings and problems
+  steps          for each step its result (passed, failed, not run), counts, warnings and problems,
+                 with up to 100 differences
   beside_java    whether a running Java server was compared; java lists what it has shown
   servers        version, start_ms and resident_bytes of java and zabkeeper
   lines_to_add, accepted, not_checked, not_compared

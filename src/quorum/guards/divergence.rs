@@ -20,6 +20,10 @@
 //! - Java's leaders send digests only within transactions. These are predictions that build on each
 //!   other, and an ordinary client can make any number of them wrong. They are counted, as in Java,
 //!   and have no consequences.
+//!
+//! A leader that has stepped down hides its history in the next elections, but stops if two leaders in a row
+//! lack a part of it. ACKEPOCH always has the true history, so nobody leads without all committed
+//! transactions. A follower whose copy differs is repaired only by a leader with a confirmed tree.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -5,6 +5,9 @@
 //! ([`election`](super::election)), and a winner does not count it ([`epoch`](super::epoch)); either
 //! suffices if the other server is Java's. A voter that has [lost files](crate::storage::doubt) does the same.
 //! Java has no such rule.
+//!
+//! A proxy refuses for a stopped voter by closing each connection at once. Only the server with the higher
+//! id can tell that, so the other one waits.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -61,7 +61,7 @@ If a server closes the connection without a reason, the shell sends srvr to chec
 
 On a terminal, Tab completes commands and paths, and errors are red unless NO_COLOR is set. The
 history has mode 600, and never gets addauth, a command with more than one argument besides options,
-or a line that begins with a blank.
+or a line that begins with a blank. Ctrl-C drops the line, or ends the shell if the line is empty.
 
 With --json, a command's object has command, ok, and after a failure error: {code, message}. The
 code is a name such as NONODE, or null. An event has event, path, state and zxid. Zxids and session

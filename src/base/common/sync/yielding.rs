@@ -5,6 +5,8 @@
 //!
 //! In a storm of reads a yield gives the core to the readers, and the write waits for all of them. So
 //! long series of reads use the budget up too.
+//!
+//! `parking_lot` still yields at a contended lock, outside this budget.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 

@@ -114,6 +114,11 @@ Cases with DNS or a proxy need Java 9, and slow disks need forceSync. Without th
 reported as not run. With no-dns, a JVM may still have the names in its cache of 30 s. With proxy,
 the other members' proxies close at once. A run that fails before its fault is repeated once.
 
+A client gives up a silent connection after two thirds of its timeout, and an attempt to reconnect
+after the timeout divided by the number of servers. Its order of servers, and its pauses of up to a
+second, are the same in each run. Faults that begin together can race: a cut may or may not drop the
+last packets of a killed member.
+
 A run ends when all clients are served and the dead clients' locks are free. It waits for that for
 20 s plus twice syncLimit, and after that its times are lower bounds. A suspicion that two runs do
 not repeat is shown as not confirmed. The reports are written after each case.
@@ -124,6 +129,7 @@ docs/reference/compare.md#faults has the measures and the verdicts.
 pub(super) const RECORD: &str = "\
 The proxy forwards every byte unchanged, and records each frame with its direction, connection and
 time, until Ctrl-C. The file holds all data and the passwords of addauth in clear text.
+An existing file is never overwritten.
 
 ";
 

@@ -4,6 +4,11 @@
 //! to the selector when it has waited for `idleConnectionParkMs`, or when the system needs the thread.
 //! The thread then waits a moment for the next one, because making a thread is the most expensive part
 //! of a short connection.
+//!
+//! These changes do not pay on two cores:
+//! - With `SCHED_BATCH`, the rate of mostly reads rises by a quarter, but their p99 by half.
+//! - A yield before each read gains a fifth. But beside busy processes a lone reader keeps 3 % of its rate.
+//! - One guard of the tree for pipelined requests gains nothing, nor do the usual allocator caches.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

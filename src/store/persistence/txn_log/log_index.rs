@@ -6,6 +6,8 @@
 //!
 //! The index is in memory only. The writer fills it, and so does every reader that passes by,
 //! recovery included. An entry is a hint: a reader uses it only if it finds that record there.
+//!
+//! A reader that begins at an entry does not notice damage before it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
