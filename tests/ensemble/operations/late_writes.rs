@@ -207,7 +207,7 @@ fn check_reconnection_to_the_same_member(voters: [Target; 3], ids: &[usize]) {
 #[test]
 fn the_wait_for_a_place_in_the_chain_counts_as_a_part_of_the_hold() {
     let setup = without_timeouts(&[Z; 3]).conf("request_throttle_max_requests=1");
-    let setup = setup.conf("leaderChange.holdTime=500");
+    let setup = setup.conf("leaderChange.holdTime=500\nleaderChange.silenceTime=3000");
     let cluster = Administered::start(&setup, 3);
     await_early_failover(&cluster, 3);
     let mut clients = [(); 2].map(|()| cluster.client(1));
