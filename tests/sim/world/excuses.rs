@@ -43,6 +43,13 @@ pub fn needs_an_empty_voter(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool
         && sids.iter().any(has_data)
 }
 
+/// The same for a voter whose repair was interrupted. It does not count while another voter is away.
+pub fn needs_a_voter_in_doubt(ensemble: &Ensemble, quorum: &BTreeSet<Sid>) -> bool {
+    let counted = quorum.iter().copied().filter(|sid| !monitor::is_in_doubt(*sid));
+    !ensemble.is_quorum(&counted.collect())
+        && ensemble.members.voters().iter().any(|sid| !quorum.contains(sid))
+}
+
 /// A server with a fault outside of `quorum`, if that has a member with Java's timing.
 ///
 /// Java votes for the best candidate whether or not it can lead, and follows a leader whose disk is stuck.

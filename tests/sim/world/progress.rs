@@ -77,6 +77,10 @@ pub fn check_quorum(ensemble: &mut Ensemble) {
                 count("excused: a quorum with an empty voter waits for another one");
                 break;
             }
+            if excuses::needs_a_voter_in_doubt(ensemble, &quorum) {
+                count("excused: a quorum with a voter in doubt waits for another one");
+                break;
+            }
             no_progress(ensemble, &quorum, &error)
         };
         count(match ensemble.settings.has_java {

@@ -26,7 +26,9 @@ pub struct Durable {
     pub has_lost_logs: bool,
     /// Whether its files have proved that loss.
     pub has_evidence: bool,
-    /// `currentEpoch` at that loss. It promises no history until then.
+    /// Whether a leader has begun to repair its files, and has not finished.
+    pub is_in_doubt: bool,
+    /// `currentEpoch` at the loss of the logs. It promises no history until then.
     outdated_epoch: Epoch,
     epoch_in_file: Epoch,
     activated_config: Zxid,
@@ -99,6 +101,9 @@ impl Disks {
     /// The server has another disk, for which no rule about changes holds.
     pub fn replace(&mut self, sid: Sid, disk: &Disk, history: &mut History) -> Verdict {
         history.forget_leader(sid);
+        if stored::number(disk, "acceptedEpoch")? == 0 {
+            history.forget_promise(self.of(sid).accepted_epoch);
+        }
         self.unrepaired.insert(sid);
         self.lost.extend(self.servers.remove(&sid).map(|(durable, _)| (sid, durable.end)));
         let has_mark = |name| stored::has_mark(View::Live, disk, name);
@@ -142,6 +147,7 @@ impl Disks {
             },
             has_lost_logs,
             has_evidence: durable.has_evidence,
+            is_in_doubt: has_mark("inDoubt"),
             outdated_epoch: durable.outdated_epoch,
             epoch_in_file: in_file,
             activated_config: Zxid(stored::number(disk, "activatedConfig")?),

@@ -21,6 +21,8 @@ pub type Ends = [(Sid, Zxid)];
 pub struct History {
     /// The leader of each epoch, and the last transaction before the epoch.
     epochs: BTreeMap<Epoch, (Sid, Zxid)>,
+    /// The epochs that an emptied disk had promised.
+    lost_promises: BTreeSet<Epoch>,
     /// The counter of the first transaction of an epoch.
     first_counter: i64,
     checksums: BTreeMap<Zxid, u32>,
@@ -47,6 +49,7 @@ impl History {
         let skipped = options.find_map(|line| line.strip_prefix("testingonly.initialZxid="));
         History {
             epochs: BTreeMap::new(),
+            lost_promises: BTreeSet::new(),
             first_counter: 1 + skipped.map_or(0, |counter| counter.parse().unwrap()),
             checksums: BTreeMap::new(),
             configs: [(Zxid(0), settings.members.clone())].into(),
@@ -113,10 +116,16 @@ impl History {
         self.epochs.values_mut().filter(|it| it.0 == sid).for_each(|it| it.0 = 0);
     }
 
-    /// Whether its leader has lost its disk before it served. As in Java, the next quorum may then have
-    /// nobody who remembers that epoch.
-    fn is_forgotten(&self, epoch: Epoch) -> bool {
-        self.epochs.get(&epoch).is_some_and(|(leader, _)| *leader == 0)
+    pub fn forget_promise(&mut self, epoch: Epoch) {
+        self.lost_promises.insert(epoch);
+    }
+
+    /// Whether its leader, or a server that promised it, has lost its disk before it served. As in Java, the
+    /// next quorum may then have nobody who remembers that epoch, and choose it for another `leader`.
+    fn is_forgotten(&self, epoch: Epoch, leader: Sid) -> bool {
+        let has_lost_promise = self.lost_promises.contains(&epoch);
+        let is_free = |known: Sid| known == 0 || (has_lost_promise && known != leader);
+        self.epochs.get(&epoch).is_some_and(|(known, _)| is_free(*known))
             && epoch > self.established
             && self.checksums.keys().all(|zxid| zxid.epoch() != epoch)
     }
@@ -150,7 +159,8 @@ impl History {
     /// A server acts as the leader of an epoch that a quorum has promised.
     pub fn elect(&mut self, epoch: Epoch, leader: Sid, disk: Durable) -> Verdict {
         let Durable { end, current_epoch, next_config: next, .. } = disk;
-        if self.is_forgotten(epoch) {
+        if self.is_forgotten(epoch, leader) {
+            self.lost_promises.remove(&epoch);
             self.rare_states.push("excused: the unused epoch of a lost disk is chosen again");
         } else if let Some((known, _)) = self.epochs.get(&epoch) {
             require!(*known == leader, "one-leader-per-epoch", "zk{known} leads epoch {epoch}");
