@@ -45,8 +45,15 @@ fn one_member(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     if ensemble.rng.is_one_in(8) {
         steps::empty(ensemble, sid);
     }
+    let epoch = epoch_in(ensemble, sid, "currentEpoch");
     for _ in 0..=ensemble.rng.below(2) {
         damage_any_file(ensemble, sid);
+    }
+    // If both epochs have risen, the files are those of a member that has had a later leader.
+    let damaged = epoch_in(ensemble, sid, "currentEpoch");
+    if epoch < damaged && damaged <= epoch_in(ensemble, sid, "acceptedEpoch") {
+        let (path, _) = files_of(ensemble, sid, "acceptedEpoch").remove(0);
+        change(ensemble, sid, (path, Vec::new()));
     }
     crash_in_synchronisation(ensemble, sid);
     start(ensemble, &[sid]);
@@ -59,6 +66,11 @@ fn one_member(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     stop(ensemble, &[leader]);
     start(ensemble, &[leader]);
     progress::check_all(ensemble);
+}
+
+fn epoch_in(ensemble: &Ensemble, sid: Sid, name: &str) -> Option<u32> {
+    let (_, text) = files_of(ensemble, sid, name).into_iter().next()?;
+    String::from_utf8(text).ok()?.parse().ok()
 }
 
 fn damage_any_file(ensemble: &mut Ensemble, sid: Sid) {
