@@ -40,6 +40,7 @@ impl LostDisks {
         let files = server.disk(|disk| dirs.iter().flat_map(|dir| disk.files(dir)).collect());
         let older = self.copies.insert(sid, files).filter(|_| self.rng.is_one_in(2));
         // A damaged voter beside one that has lost data may need an operator.
+        let older = older.filter(|files| !lacks_snapshots(files));
         let is_hurt = |other: Sid| other != sid && monitor::counts_as_empty(other);
         if self.damaged.is_some_and(is_hurt) {
             return;
@@ -69,4 +70,9 @@ impl LostDisks {
         });
         monitor::on_lost_disk(sid);
     }
+}
+
+fn lacks_snapshots(files: &[(String, Vec<u8>)]) -> bool {
+    let has = |name: &str| files.iter().any(|(path, _)| path.contains(name));
+    has("version-2/log.") && !has("version-2/snapshot.")
 }
