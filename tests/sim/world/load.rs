@@ -41,6 +41,11 @@ impl Load {
 
     /// Ends the round and checks its history. All members must serve.
     pub fn finish(self, ensemble: &mut Ensemble) -> (Plan, History) {
+        if self.plan.has_local_sessions {
+            // Other members call such a session expired, while its own still takes a write that TCP repeats.
+            let bound = progress::bound(&ensemble.settings);
+            ensemble.wait_until(bound, || !monitor::has_delayed_packets());
+        }
         note!("LOAD ends");
         let timeout = duration(progress::bound(&ensemble.settings)) + 4 * self.plan.session_timeout;
         let history = ensemble

@@ -86,6 +86,10 @@ pub fn counts_as_empty(sid: Sid) -> bool {
     durable.is_some_and(|it| it.has_lost_logs || (it.current_epoch, it.end) == Default::default())
 }
 
+pub fn has_delayed_packets() -> bool {
+    with(|monitor, kernel| monitor.facts.roles.last_delay() > kernel.now) == Some(true)
+}
+
 pub fn is_in_doubt(sid: Sid) -> bool {
     with(|monitor, _| monitor.facts.disks.of(sid)).is_some_and(|it| it.is_in_doubt)
 }

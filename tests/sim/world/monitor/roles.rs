@@ -120,6 +120,11 @@ impl Roles {
         self.delayed_until.get(&connection).copied().unwrap_or(0)
     }
 
+    /// When the last delayed packet of any connection arrives.
+    pub fn last_delay(&self) -> Nanos {
+        self.delayed_until.values().copied().max().unwrap_or(0)
+    }
+
     /// The end of the last pause, delay or start of a role on the path from a server to its leader.
     pub fn disturbed_until(&self, sid: Sid) -> Nanos {
         let Some(role) = self.latest(sid) else { return self.paused_until(sid) };
