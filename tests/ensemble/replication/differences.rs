@@ -109,8 +109,7 @@ fn mismatches(cluster: &Cluster, id: usize) -> u64 {
 /// that one while writes are in flight.
 #[test]
 fn wrong_predictions_of_a_java_leader_stop_no_follower() {
-    // The delay keeps writes in flight.
-    let setup = ClusterSetup::new(&[Z, J, J]).property("zookeeper.flushDelay=200");
+    let setup = ClusterSetup::new(&[Z, J, J]).conf("syncLimit=120");
     if !setup.is_possible() {
         return;
     }
@@ -121,8 +120,15 @@ fn wrong_predictions_of_a_java_leader_stop_no_follower() {
     cluster.node_mut(1).stop();
     let (acl, flags) = (Acl::open_unsafe(), CreateMode::Container as i32);
     let container = CreateRequest { path: "/container".into(), data: None, acl, flags };
+    // Without its last follower the leader keeps all writes in flight.
+    cluster.node(2).pause();
     let first = client.send(OpCode::Create2, &container).unwrap();
     (0..50).for_each(|n| send_create(&mut client, &format!("/after{n}")));
+    cluster.await_that("all proposals", || {
+        let count: u32 = cluster.node(3).metric("proposal_count")?.parse().ok()?;
+        (count > 51).then_some(())
+    });
+    cluster.node(2).resume();
     (first..=first + 50).for_each(|xid| assert_eq!(client.receive(xid).unwrap().header.err, 0));
 
     cluster.start_node(1);
