@@ -118,8 +118,7 @@ fn obstacle(
 /// Java's early refusals overtake the replies before them, or not, as timing has it. So where one may
 /// come, the request before it is awaited.
 fn in_order(scenario: &Scenario, placement: Placement) -> Scenario {
-    let has_refusals =
-        scenario.name.ends_with("_then_refused") || scenario.name == "after_a_set_acl";
+    let has_refusals = scenario.name.ends_with("_then_refused");
     let refuses_early =
         placement.role == Role::ReadOnly || (placement.chain == Chain::EagerAcl && has_refusals);
     let mut scenario = scenario.clone();
