@@ -51,11 +51,11 @@ def long_samples: .long_duration as $seconds | .medians as $all | $all[] | selec
         .total.ours) snapshots.";
 
 def source: ["zabkeeper \(.ours | sub("-g.*"; "")), build \(.build | sub(" .*"; ""))", .java,
-    "\(.pairs) samples of \(.duration) s"] - [""] | join("; ") + ".";
+    (.machine | capture("\\((?<cpu>.*)\\), ").cpu), "\(.pairs) samples of \(.duration) s"] - [""] | join("; ") + ".";
 
 # A group without figures keeps the text that it has.
 def block($table; $name):
-    if $name == "machine" then [.[].machine] | distinct | "The machine: \(join("; "))."
+    if $name == "machine" then [.[].machine] | distinct | "Measured on: \(join("; "))."
     else select(published($table; $name) != [])
         | (published($table; $name) | group_table), "", (.[$name] | [source, long_samples] | join("\n"))
     end;
