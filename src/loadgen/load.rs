@@ -269,16 +269,13 @@ impl<'a> Driver<'a> {
     /// Queues the requests that are due. Returns the time until the next one.
     fn arrive(&mut self, arrivals: &mut Arrivals, now: u64) -> u64 {
         let mut touched = Vec::new();
-        loop {
+        let sleep = loop {
             let due = arrivals.next();
             if due > now || due >= self.control.measure_until() {
-                for index in touched {
-                    self.refill(index, now);
-                }
-                return due.saturating_sub(now);
+                break due.saturating_sub(now);
             }
             if self.control.take(1) == 0 {
-                return SLEEP_NANOS_MAX;
+                break SLEEP_NANOS_MAX;
             }
             arrivals.count += 1;
             let index = arrivals.session;
@@ -287,7 +284,11 @@ impl<'a> Driver<'a> {
                 session.backlog.push_back(due);
                 touched.push(index);
             }
+        };
+        for index in touched {
+            self.refill(index, now);
         }
+        sleep
     }
 
     fn ping_quiet_sessions(&mut self, now: u64) {

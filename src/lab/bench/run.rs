@@ -597,6 +597,8 @@ mod tests {
         check_echo("echo --window 1 --threads 2");
         check_echo("echo --rate 1000");
         check_echo("echo --rate 1000 --window 0 --workload create");
+        // The last requests are due together with the first one beyond the count.
+        check_echo("echo --rate 1000000 --window 0");
         check_echo("echo --workload set");
         check_echo("echo --workload connect");
         check_echo("echo --workload watch");
