@@ -181,13 +181,18 @@ pub(super) fn learn(
             Err(restored_alone(peer))
         }
         Err(FollowError::Protocol(LearnerSyncError::EpochTooLow { epoch, accepted })) => {
+            let (database, outcome) = ended?;
+            // A server that has served knows that its epoch is true, and has met a deposed leader.
+            if peer.has_guards() && !peer.memory().has_served() {
+                doubt::on_earlier_leader(peer.epochs(), &database, epoch)?;
+            }
             peer.server_slot().set_notice(Some(format!(
                 "Server {} has promised the epoch {accepted}, and cannot follow a leader of the epoch \
                  {epoch}. If its data are from this ensemble, restart the leader until its epoch has caught \
                  up. If acceptedEpoch is damaged, empty this member",
                 peer.my_id()
             )));
-            Ok(ended?)
+            Ok((database, outcome))
         }
         _ => Ok(ended?),
     }

@@ -1,4 +1,4 @@
-//! The one rule for a member whose start finds its files not whole: **a voter with evidence that it may have
+//! The one rule for a member that finds its files not whole: **a voter with evidence that it may have
 //! lost something does not count until a leader has synchronised it.** No clock and no restart ends that.
 //! Java refuses to start, or votes as usual.
 //!
@@ -54,6 +54,25 @@ pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
     let epochs = EpochFiles::load(files.snap_dir(), last_logged)?;
     epochs.fall_back_to(last_logged, doubt);
     Ok(epochs)
+}
+
+/// Called when a quorum has chosen an epoch below `currentEpoch`. A leader of `currentEpoch` would have had that
+/// quorum's promise, so both epoch files are wrong, unless the data confirm a later epoch.
+pub(crate) fn on_earlier_leader(
+    epochs: &EpochFiles,
+    database: &QuorumDatabase,
+    leaders_epoch: Epoch,
+) -> Result<(), PersistenceError> {
+    let (current, last_logged) = (epochs.current_epoch(), database.last_logged_zxid());
+    if !(last_logged.epoch()..current).contains(&leaders_epoch) {
+        return Ok(());
+    }
+    log::error!(
+        "currentEpoch is {current}, but the ensemble has only reached the epoch {leaders_epoch}, and the data \
+         end with {last_logged}. This server does not count until it has synchronised with a leader"
+    );
+    epochs.fall_back_to(last_logged, Doubt::Evidence);
+    record(epochs, &database.snap_log)
 }
 
 /// Call it before a new epoch changes any file, and so the evidence.

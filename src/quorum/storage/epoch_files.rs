@@ -138,7 +138,7 @@ impl EpochFiles {
         Ok(())
     }
 
-    /// Called at a start without the logs after `snapshot`. `currentEpoch` promises the history that its
+    /// Called when the data may end too early, with `snapshot`. `currentEpoch` promises the history that its
     /// epoch began with, and would win against a voter that has more. The file stays as it is, because
     /// the logs may come back.
     pub(super) fn fall_back_to(&self, snapshot: Zxid, doubt: Doubt) {

@@ -100,6 +100,35 @@ fn a_wrong_current_epoch_does_not_win() {
     }
 }
 
+/// Server 1 lacks `/new`, runs, and claims the epoch 3 in both files.
+fn raise_both_epochs(others: Target) -> Option<Cluster> {
+    let mut cluster = start([Z, others, others])?;
+    cluster.node_mut(1).stop();
+    shell(&cluster.node(1).version_dir(), "printf 3 | tee currentEpoch >acceptedEpoch");
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.spawn(1);
+    cluster.node(1).await_log("is less than accepted epoch");
+    Some(cluster)
+}
+
+#[test]
+fn a_member_with_two_wrong_epochs_repairs_itself() {
+    let cluster = raise_both_epochs(Z).unwrap();
+    cluster.await_serving(&[1, 2, 3]);
+    assert_children(&cluster, "/new", 20);
+}
+
+#[test]
+fn two_wrong_epochs_do_not_win_after_a_power_failure() {
+    let Some(mut cluster) = raise_both_epochs(J) else { return };
+    await_status(&cluster, "has promised the epoch 3");
+    cluster.ids().for_each(|id| cluster.node_mut(id).kill());
+    [1, 2].into_iter().for_each(|id| cluster.spawn(id));
+    cluster.node(1).await_log("n.sid:2");
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
+}
+
 /// All have `/old`, and 3 leads.
 pub(super) fn start(voters: [Target; 3]) -> Option<Cluster> {
     let setup = ClusterSetup::new(&voters);

@@ -49,11 +49,14 @@ fn one_member(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     for _ in 0..=ensemble.rng.below(2) {
         damage_any_file(ensemble, sid);
     }
-    // If both epochs have risen, the files are those of a member that has had a later leader.
-    let damaged = epoch_in(ensemble, sid, "currentEpoch");
-    if epoch < damaged && damaged <= epoch_in(ensemble, sid, "acceptedEpoch") {
-        let (path, _) = files_of(ensemble, sid, "acceptedEpoch").remove(0);
-        change(ensemble, sid, (path, Vec::new()));
+    // Chance seldom raises both epochs, which only the leader's epoch shows to be wrong.
+    if let Some(raised) = epoch_in(ensemble, sid, "currentEpoch").filter(|it| Some(*it) > epoch)
+        && !ensemble.settings.has_javas_timing()
+        && ensemble.rng.is_one_in(2)
+    {
+        for (path, _) in files_of(ensemble, sid, "acceptedEpoch") {
+            change(ensemble, sid, (path, raised.to_string().into_bytes()));
+        }
     }
     crash_in_synchronisation(ensemble, sid);
     start(ensemble, &[sid]);
