@@ -152,6 +152,7 @@ impl Voter {
         let start = ElectionStart {
             own,
             committed: None,
+            proven: Zxid(0),
             has_served: self.has_served,
             yields: false,
             avoids,

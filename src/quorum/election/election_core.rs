@@ -24,6 +24,8 @@ pub struct ElectionStart {
     pub own: OwnHistory,
     /// The last transaction that it has served; `None` if it does not know what is committed.
     pub committed: Option<Zxid>,
+    /// A transaction that is known to be committed, perhaps only by the files; or 0.
+    pub proven: Zxid,
     /// Whether it has led or followed a serving quorum since it started.
     pub has_served: bool,
     /// Whether servers with the same history should win against this one.
@@ -54,6 +56,9 @@ pub struct ElectionCore {
     has_served: bool,
     /// For a server without data: the votes that do not count while another voter may have more.
     deferred: BTreeMap<ServerId, Vote>,
+    proven: Zxid,
+    /// A candidate of this election that lacks `proven`.
+    lacking: Option<ServerId>,
     asking: Asking,
     worse_votes: WorseVotes,
     yielding: Yielding,
@@ -67,6 +72,8 @@ impl ElectionCore {
             rounds,
             has_served: false,
             deferred: BTreeMap::new(),
+            proven: Zxid(0),
+            lacking: None,
             asking: Asking::default(),
             worse_votes: WorseVotes { answers_at_once: has_quick_failover, ..Default::default() },
             yielding: Yielding::default(),
@@ -127,10 +134,16 @@ impl ElectionCore {
         guards::voter_with_more(&self.rounds, view, others, best)
     }
 
+    /// A candidate that gets no vote of this server, and the committed transaction that it lacks.
+    pub fn lacking_candidate(&self) -> Option<(ServerId, Zxid)> {
+        self.lacking.map(|sid| (sid, self.proven))
+    }
+
     fn start(&mut self, view: &ElectionView, start: ElectionStart) {
         let my_id = self.rounds.my_id();
         *self = ElectionCore::new(self.rounds.clone(), self.failover.is_some());
         self.has_served = start.has_served;
+        self.proven = start.proven;
         self.worse_votes.committed = start.committed;
         if let Some(failover) = &mut self.failover {
             failover.has_served = start.has_served;
@@ -183,7 +196,13 @@ impl ElectionCore {
         let is_for_lost_history = guards::is_for_lost_history(rounds, &n.vote);
         let must_wait = is_looking
             && guards::voter_with_more(rounds, view, others, n.vote.candidate()).is_some();
-        let is_safe = !is_for_lost_history && !must_wait;
+        let lacks_committed = is_looking && guards::lacks_committed(rounds, &n.vote, self.proven);
+        if lacks_committed {
+            self.lacking = Some(n.vote.id);
+        } else if n.vote.id == n.sid {
+            self.lacking.take_if(|sid| *sid == n.sid);
+        }
+        let is_safe = !is_for_lost_history && !must_wait && !lacks_committed;
         if is_safe && self.failover.as_mut().is_none_or(|it| it.admits(rounds, n)) {
             self.count(view, n);
             return guards::revoke_vote_for_stale_candidate(&mut self.rounds, view, others);

@@ -10,7 +10,7 @@ use crate::common::thread::ServerListener;
 use crate::failover::silence::VoterReport;
 use crate::guards::known_histories::VoterHistory;
 use crate::links::link_security::LinkSecurity;
-use crate::proto::ServerId;
+use crate::proto::{ServerId, Zxid};
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::{Membership, ServerState, Vote};
@@ -84,6 +84,9 @@ pub trait ElectionPeer: Send + Sync {
 
     /// Tells the operator why a voter without data waits, or that it no longer does.
     fn report_awaited_voter(&self, _empty: ServerId, _awaited: Option<VoterHistory>) {}
+
+    /// Tells the operator that a candidate gets no vote, because it lacks a committed transaction.
+    fn report_lacking_candidate(&self, _sid: ServerId, _committed: Zxid) {}
 
     /// Opens the quorum port because this server may lead in a moment, or closes it again.
     fn expect_followers(&self, _may_lead: bool) {}

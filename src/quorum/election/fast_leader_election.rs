@@ -326,7 +326,10 @@ impl Shared {
                     log::warn!("{text}");
                 }
                 let awaited = core.awaited(&self.view(), &self.peer.awaited_histories());
-                self.peer.report_awaited_voter(self.peer.my_id(), awaited);
+                match core.lacking_candidate().filter(|_| awaited.is_none()) {
+                    Some((sid, committed)) => self.peer.report_lacking_candidate(sid, committed),
+                    None => self.peer.report_awaited_voter(self.peer.my_id(), awaited),
+                }
                 let unproven = self.gossip.lock().unproven(&membership);
                 if let Some((version, sid)) = unproven {
                     warn_of_unproven(sid, version);

@@ -4,11 +4,13 @@
 //!   ([`known_histories`](super::known_histories)).
 //! - A server does not count votes for a history that it no longer has. In Java it leads with them, and
 //!   can truncate the log of a voter that connects late.
+//! - A server does not count votes for a candidate that lacks what it knows to be committed. In Java such a
+//!   candidate wins if its epoch files are wrong, or if it has lost its logs.
 
 use std::collections::BTreeMap;
 
 use super::known_histories::{Basis, VoterHistory, history_end};
-use crate::proto::{ServerId, Zxid};
+use crate::proto::{Epoch, ServerId, Zxid};
 use crate::zab::election::{ElectionView, Notification, OwnHistory, Phase, Rounds};
 use crate::zab::{Candidate, ServerState, Vote};
 
@@ -22,6 +24,14 @@ pub(crate) fn is_for_lost_history(rounds: &Rounds, vote: &Vote) -> bool {
     // The start of an epoch is in no log, so a restart forgets that zxid without any loss.
     let zxid = if vote.zxid.counter() == 0 { last_logged_zxid } else { vote.zxid };
     vote.id == rounds.my_id() && (vote.peer_epoch, zxid) > (current_epoch, last_logged_zxid)
+}
+
+/// Whether the candidate would win by its epoch, although the leader of that epoch must have had `proven`.
+pub(crate) fn lacks_committed(rounds: &Rounds, vote: &Vote, proven: Zxid) -> bool {
+    let own = rounds.own();
+    // An ensemble that has begun without a standalone server never had that server's transactions.
+    let is_of_ensemble = proven.epoch() > Epoch(0) && proven <= own.last_logged_zxid;
+    is_of_ensemble && vote.peer_epoch > own.epoch_in_file && (Zxid(0)..proven).contains(&vote.zxid)
 }
 
 /// A server without its logs votes with its snapshot's epoch, so that a longer history wins. Java does

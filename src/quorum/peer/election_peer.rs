@@ -13,7 +13,7 @@ use crate::failover::silence::VoterReport;
 use crate::guards::known_histories::VoterHistory;
 use crate::links::link_security::LinkSecurity;
 use crate::membership::verifier_options;
-use crate::proto::{Epoch, ServerId};
+use crate::proto::{Epoch, ServerId, Zxid};
 use crate::verifier::{OracleSays, QuorumVerifier, VerifierOptions};
 use crate::zab::election_replies::LookingVoter;
 use crate::zab::{Membership, ServerState, Vote};
@@ -117,6 +117,14 @@ impl ElectionPeer for QuorumPeer {
 
     fn report_awaited_voter(&self, empty: ServerId, awaited: Option<VoterHistory>) {
         QuorumPeer::report_awaited_voter(self, empty, awaited);
+    }
+
+    fn report_lacking_candidate(&self, sid: ServerId, committed: Zxid) {
+        self.report_wait(Some(format!(
+            "Server {sid} lacks the committed transaction {committed}, and does not count for a quorum. \
+             Start the other voters. If they are lost, empty server {sid}, and see 'Damaged members' in \
+             the runbook"
+        )));
     }
 
     fn expect_followers(&self, may_lead: bool) {

@@ -144,8 +144,9 @@ fn run(
     peer.server_slot().set_own_files(database.snap_log.own_files());
     peer.note_loaded(&database);
     let mut has_log = peer.is_sync_enabled();
-    // The last transaction that this process has served. After a start nothing tells what is committed.
+    // The last transaction that this process has served. After a start more may be committed than the files show.
     let mut committed = None;
+    let shown_by_files = database.snap_log.known_committed()?;
     while peer.is_running() {
         if database.has_changed_files()? && database.snap_log.own_files().shutdown.is_stopped() {
             break;
@@ -162,7 +163,10 @@ fn run(
         let outcome;
         (database, outcome) = match state {
             ServerState::Looking => {
-                database = run_election(peer, database, committed.filter(|_| has_log), roles)?;
+                let proven = if committed.is_some() { peer.served_txn() } else { shown_by_files };
+                let proven = proven.filter(|_| peer.has_guards()).unwrap_or_default();
+                let committed = committed.filter(|_| has_log);
+                database = run_election(peer, database, committed, proven, roles)?;
                 continue;
             }
             ServerState::Following => roles.follow(peer, database)?,
@@ -249,12 +253,13 @@ fn run_election(
     peer: &Arc<QuorumPeer>,
     mut database: QuorumDatabase,
     committed: Option<Zxid>,
+    proven: Zxid,
     roles: &Arc<dyn Roles>,
 ) -> Result<QuorumDatabase, CriticalError> {
     peer.metrics().looking_count.increment();
     // The last election may have brought a new configuration.
     peer.reconfiguration().apply_config();
-    let start = election_start(peer, &database, committed);
+    let start = election_start(peer, &database, committed, proven);
     peer.is_damaged.store(database.is_damaged(), Ordering::Relaxed);
     let has_tree = !database.is_damaged() && !peer.divergence().has_wrong_tree;
     if !peer.config().connections.readonlymode_enabled || !has_tree {
@@ -304,6 +309,7 @@ fn election_start(
     peer: &QuorumPeer,
     database: &QuorumDatabase,
     committed: Option<Zxid>,
+    proven: Zxid,
 ) -> ElectionStart {
     let is_candidate = peer.divergence.lock().stands_for_election();
     let (last_logged_zxid, current_epoch) = match is_candidate {
@@ -327,6 +333,7 @@ fn election_start(
         },
         silent,
         committed: committed.map(|zxid| database.last_txn_up_to(zxid)),
+        proven,
         has_served: memory.has_served(),
         yields: yields || is_last_resort || peer.server_slot().is_stopping(),
         // Members without data must not displace the only one that has some.

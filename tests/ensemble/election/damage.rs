@@ -113,7 +113,7 @@ fn raise_both_epochs(others: Target) -> Option<Cluster> {
 
 #[test]
 fn a_member_with_two_wrong_epochs_repairs_itself() {
-    let cluster = raise_both_epochs(Z).unwrap();
+    let mut cluster = raise_both_epochs(Z).unwrap();
     cluster.await_serving(&[1, 2, 3]);
     assert_children(&cluster, "/new", 20);
 }
@@ -127,6 +127,30 @@ fn two_wrong_epochs_do_not_win_after_a_power_failure() {
     cluster.node(1).await_log("n.sid:2");
     cluster.start_all();
     assert_children(&cluster, "/new", 20);
+}
+
+#[test]
+fn voters_that_have_served_more_do_not_elect_a_member_with_two_wrong_epochs() {
+    for (damaged, is_replaced) in [(Z, false), (J, false), (Z, true)] {
+        let Some(mut cluster) = start([damaged, Z, Z]) else { continue };
+        cluster.node_mut(1).stop();
+        shell(&cluster.node(1).version_dir(), "printf 9 | tee currentEpoch >acceptedEpoch");
+        create_children(&mut cluster.node(2).session(), "/new", 20);
+        [2, 3].into_iter().for_each(|id| _ = cluster.node_mut(id).stop());
+        [1, 2].into_iter().for_each(|id| cluster.spawn(id));
+        await_status(&cluster, "Server 1 lacks the committed transaction");
+        if is_replaced {
+            cluster.node_mut(1).stop();
+            for id in [1, 3] {
+                fs::remove_dir_all(cluster.node(id).version_dir()).unwrap();
+            }
+            cluster.spawn(1);
+        }
+        cluster.spawn(3);
+        // Java's server stays out until the epochs have caught up.
+        cluster.await_serving(if damaged == Z { &[1, 2, 3] } else { &[2, 3] });
+        assert_eq!(cluster.node(3).session().children("/new", false).unwrap().len(), 20);
+    }
 }
 
 /// All have `/old`, and 3 leads.

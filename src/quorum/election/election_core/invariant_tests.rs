@@ -58,6 +58,7 @@ fn start(random: &mut SplitMix64) -> ElectionStart {
             epoch_in_file: Epoch(2),
         },
         committed: random.one_of(&[None, Some(Zxid(1))]),
+        proven: Zxid(0),
         has_served: random.is_one_in(2),
         yields: random.is_one_in(3),
         avoids,

@@ -157,7 +157,7 @@ impl QuorumPeer {
         ))
     }
 
-    fn report_wait(&self, text: Option<String>) {
+    pub(crate) fn report_wait(&self, text: Option<String>) {
         self.server_slot().set_notice(text.inspect(|text| crate::client_line!(Warn, "{text}")));
     }
 }
