@@ -210,7 +210,7 @@ zookeeper_version() {
   done
 }
 
-# Where --install keeps the ported release, and src/lab/cluster/java.rs looks for it. It is outside the
+# Where --install keeps the ported release, and src/lab/ensemble/java.rs looks for it. It is outside the
 # source tree, so that an installed binary finds it too.
 installed_zookeeper="${XDG_CACHE_HOME:-${HOME:-}/.cache}/zabkeeper/zookeeper"
 

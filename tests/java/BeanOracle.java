@@ -17,8 +17,8 @@ import org.apache.zookeeper.server.quorum.QuorumPeerMain;
 
 /**
  * Lists the JMX beans of Java's servers in all roles: two voters and an observer, a standalone server, and a
- * read-only one, each with a client. tests/golden/admin/beans.tsv is its output; tests/ensemble/admin.rs,
- * tests/ensemble/read_only.rs and tests/standalone/admin.rs compare with it.
+ * read-only one, each with a client. tests/golden/admin/beans.tsv is its output, and tests/support/beans.rs
+ * compares with it.
  *
  * Lines out: the name with varying parts as `#`, an attribute, its type, and `rw` or `r`, separated by tabs;
  * or an operation with the types of its arguments, the type of its result, and `op`.
