@@ -17,7 +17,7 @@ const SYSTEMCTL: &str = "#!/bin/sh
 case \"$*\" in
   --root=*) exec /usr/bin/systemctl \"$@\" ;;
   *is-enabled*) echo enabled ;;
-  *is-active* | *MainPID*) ;;
+  *is-active* | *MainPID* | list-jobs*) ;;
   *) echo \"$*\" >>/asked ;;
 esac
 ";
