@@ -32,7 +32,7 @@ pub fn parse_in(
     };
     duration.filter(|duration| range.contains(duration)).ok_or_else(|| {
         let [least, most] = [*range.start(), *range.end()].map(shown);
-        format!("expected a time from {least} to {most}, such as 1.5s or 2m")
+        format!("expected a time from {least} to {most}, as a number and ms, s, m, h or d")
     })
 }
 
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn a_bare_number_has_the_unit_of_its_option() {
         assert_eq!(parse_in("0.25", HOUR, SECOND..=DAY), Ok(900 * SECOND));
-        let refusal = "expected a time from 1ms to 1d, such as 1.5s or 2m".to_owned();
+        let refusal = "expected a time from 1ms to 1d, as a number and ms, s, m, h or d".to_owned();
         for text in ["0", "-1", "nan", "inf", "25h"] {
             assert_eq!(parse_in(text, SECOND, MILLISECOND..=DAY), Err(refusal.clone()), "{text}");
         }
