@@ -1,5 +1,5 @@
-//! Names each public item of the modules `client`, `proto` and `jute` of release 0.1.0, with its type. A change that
-//! would break programs for that release breaks the build of this file. Nothing here runs.
+//! Names each public item of the modules `client`, `proto` and `jute` of the last release, with its type. A change
+//! that would break programs for that release breaks the build of this file. Nothing here runs.
 #![allow(dead_code, clippy::type_complexity, reason = "only compiled")]
 
 use std::io;

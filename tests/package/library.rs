@@ -1,4 +1,4 @@
-//! A small program that uses the modules `client`, `proto` and `jute` as release 0.1.0 offered them.
+//! A small program that uses the modules `client`, `proto` and `jute` as the last release offers them.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
