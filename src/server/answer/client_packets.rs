@@ -143,6 +143,10 @@ impl CnxnHandler for ZooKeeperServer {
             && self.live_settings().admission.max_requests.get() <= 0
     }
 
+    fn has_watches(&self, cnxn: &ServerCnxn) -> bool {
+        self.db().tree().has_watcher(cnxn.id())
+    }
+
     fn remove_watches(&self, cnxn: &ServerCnxn) {
         self.db().remove_watcher(cnxn.id());
     }

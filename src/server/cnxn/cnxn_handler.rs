@@ -131,6 +131,11 @@ pub trait CnxnHandler: Send + Sync {
         false
     }
 
+    /// Whether the connection has any watch.
+    fn has_watches(&self, _cnxn: &ServerCnxn) -> bool {
+        false
+    }
+
     /// Removes the watches of a connection that has ended. There may be millions.
     fn remove_watches(&self, _cnxn: &ServerCnxn) {}
 }

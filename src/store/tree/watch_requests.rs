@@ -129,6 +129,12 @@ impl DataTree {
         remove_some(&self.watches.data) | remove_some(&self.watches.child)
     }
 
+    /// Whether the connection has any watch.
+    pub fn has_watcher(&self, watcher: WatcherId) -> bool {
+        let tables = [&self.watches.data, &self.watches.child];
+        tables.iter().any(|table| table.lock().has_watcher(watcher))
+    }
+
     /// Keeps all further events until [`take_held_changes`](Self::take_held_changes).
     pub fn hold_changes(&mut self) {
         self.watches.held = Some(Box::default());

@@ -56,7 +56,7 @@ pub(crate) enum Work {
     /// A later one.
     Handshake,
     Requests,
-    /// Its first packet, or its end.
+    /// Its first packet, or its end if it has watches.
     Other,
 }
 
@@ -117,7 +117,9 @@ impl CnxnReader {
                 Stage::Requests(it) => it.step(open, frames, attempt, runner, scratch).map(Some),
                 Stage::End(_) if open.server().is_none() => Ok(None),
                 // It may have millions of watches.
-                Stage::End(_) if matches!(runner, Runner::Selector) => Ok(Some(Wait::Turn)),
+                Stage::End(_) if matches!(runner, Runner::Selector) && open.has_watches() => {
+                    Ok(Some(Wait::Turn))
+                }
                 Stage::End(end) => Ok(end.step(open)),
             };
             match (step, &self.stage) {
@@ -209,17 +211,19 @@ impl CnxnReader {
     }
 
     /// Whether it is active, and has work for a thread of its own. Idle sessions ping, and must not
-    /// take the threads of the busy ones.
+    /// take the threads of the busy ones. Nothing follows the close of a session.
     pub(crate) fn wants_thread(&self) -> bool {
-        let is_lone_ping = || {
-            classify(self.frames.buffered(), false)
-                .is_some_and(|first| first.op == OpCode::Ping.as_i32() && first.tail.is_empty())
+        let is_ping_or_close = || {
+            classify(self.frames.buffered(), false).is_some_and(|first| {
+                let op = OpCode::from_i32(first.op);
+                matches!(op, Some(OpCode::Ping | OpCode::CloseSession)) && first.tail.is_empty()
+            })
         };
         self.is_active
             && self.work() == Work::Requests
             && !self.frames.is_empty()
             && !self.waits_for_capacity()
-            && (self.park_time().is_none() || !is_lone_ping())
+            && (self.park_time().is_none() || !is_ping_or_close())
     }
 
     /// Called when it leaves its own thread.

@@ -71,6 +71,10 @@ impl OpenCnxn {
         servers.is_some_and(|(one, other)| one.is_same(other))
     }
 
+    pub(super) fn has_watches(&self) -> bool {
+        self.serving.as_ref().is_some_and(|server| server.has_watches(&self.cnxn))
+    }
+
     /// Removes the connection from the tables and its watches from the tree. From here on it does
     /// not delay the end of its server's role.
     pub(crate) fn remove(&mut self) {

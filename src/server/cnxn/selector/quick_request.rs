@@ -6,6 +6,7 @@
 //! | ping, getData, exists | answered | into the chain |
 //! | getChildren, getChildren2 | answered | needs a worker |
 //! | a write other than reconfig and deleteContainer | into the chain | into the chain |
+//! | closeSession, if nothing follows | into the chain | into the chain |
 //! | any other | needs a worker | needs a worker |
 
 use crate::cnxn::reader::frame::split_frame;
@@ -48,6 +49,8 @@ pub fn classify(bytes: &[u8], is_in_flight: bool) -> Option<QuickRequest<'_>> {
         (OpCode::Ping | OpCode::GetData | OpCode::Exists, true) => Route::Chain,
         // In the chain a listing needs space for its reply, and may have to wait for that.
         (OpCode::GetChildren | OpCode::GetChildren2, false) => Route::Answer,
+        // A read after it would join it in the chain, and get no answer.
+        (OpCode::CloseSession, _) => tail.is_empty().then_some(Route::Chain)?,
         // Only the server itself deletes containers.
         (OpCode::Reconfig | OpCode::DeleteContainer, _) => return None,
         (op, _) => op.is_change().then_some(Route::Chain)?,
@@ -78,7 +81,8 @@ mod tests {
                 | OpCode::Delete
                 | OpCode::SetData
                 | OpCode::SetAcl
-                | OpCode::Multi => [Some(Chain); 2],
+                | OpCode::Multi
+                | OpCode::CloseSession => [Some(Chain); 2],
                 OpCode::Reconfig
                 | OpCode::DeleteContainer
                 | OpCode::GetAcl
@@ -97,8 +101,7 @@ mod tests {
                 | OpCode::Auth
                 | OpCode::Sasl
                 | OpCode::Error
-                | OpCode::CreateSession
-                | OpCode::CloseSession => [None; 2],
+                | OpCode::CreateSession => [None; 2],
             });
             let bytes = frame(number);
             let route = |is_in_flight| classify(&bytes, is_in_flight).map(|quick| quick.route);
@@ -113,6 +116,10 @@ mod tests {
         let QuickRequest { xid, op, body, tail, .. } = classify(&bytes, false).unwrap();
         assert_eq!((xid, op, body, tail), (7, 4, &b"body"[..], &b"tail"[..]));
         assert!((0..get.len()).all(|length| classify(&get[..length], false).is_none()));
+        assert!(
+            classify(&[frame(OpCode::CloseSession.as_i32()), get.clone()].concat(), false)
+                .is_none()
+        );
         for length in [-1i32, 0, 7] {
             assert!(classify(&[&length.to_be_bytes(), &get[4..]].concat(), false).is_none());
         }

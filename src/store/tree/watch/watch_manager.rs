@@ -194,6 +194,11 @@ impl WatchManager {
         true
     }
 
+    /// Whether the connection has a watch in this table.
+    pub fn has_watcher(&self, watcher: WatcherId) -> bool {
+        self.by_watcher.contains_key(&watcher)
+    }
+
     /// Removes up to `max` watches of a closed connection. Returns true if it has more; then
     /// release the lock and call this again.
     pub fn remove_watcher(&mut self, watcher: WatcherId, max: usize) -> bool {
