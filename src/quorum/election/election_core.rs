@@ -178,6 +178,7 @@ impl ElectionCore {
     fn on_lost(&mut self, view: &ElectionView, sid: ServerId) {
         self.deferred.remove(&sid);
         self.asking.forget(sid);
+        self.lacking.take_if(|lacking| *lacking == sid);
         let Some(failover) = &mut self.failover else { return };
         if self.has_served {
             failover.lost.insert(sid);

@@ -184,7 +184,10 @@ fn run(
         if peer.state().zab_state() == ZabState::Broadcast {
             committed = Some(database.db.last_processed_zxid());
             let last_txn = database.db.tree().last_txn_zxid();
-            peer.set_served_txn(last_txn);
+            // A tree from a snapshot has applied none.
+            let loaded = committed.map(|zxid| database.last_txn_up_to(zxid));
+            let loaded = loaded.filter(|zxid| zxid.counter() != 0);
+            peer.set_served_txn(last_txn.or(loaded).or(peer.served_txn()));
         }
         if !peer.is_running() {
             // Java's server may be the next one to start here.

@@ -153,6 +153,29 @@ fn voters_that_have_served_more_do_not_elect_a_member_with_two_wrong_epochs() {
     }
 }
 
+#[test]
+fn a_voter_that_has_served_only_a_snapshot_refuses_two_wrong_epochs_too() {
+    let mut cluster = start([Z; 3]).unwrap();
+    cluster.node_mut(1).stop();
+    shell(&cluster.node(1).version_dir(), "printf 9 | tee currentEpoch >acceptedEpoch");
+    let mut client = cluster.node(2).session();
+    create_children(&mut client, "/new", 20);
+    client.close().unwrap();
+    let snapshot = format!("snapshot.{:x}", cluster.await_same_logs(&[2, 3]).0);
+    for _ in 0..2 {
+        [2, 3].into_iter().for_each(|id| cluster.node_mut(id).kill());
+        [2, 3].into_iter().for_each(|id| cluster.spawn(id));
+        cluster.await_serving(&[2, 3]);
+        let path = cluster.node(2).version_dir().join(&snapshot);
+        cluster.await_that("a snapshot", || path.exists().then_some(()));
+    }
+    cluster.node_mut(3).kill();
+    cluster.spawn(1);
+    await_status(&cluster, "Server 1 lacks the committed transaction");
+    cluster.start_all();
+    assert_children(&cluster, "/new", 20);
+}
+
 /// All have `/old`, and 3 leads.
 pub(super) fn start(voters: [Target; 3]) -> Option<Cluster> {
     let setup = ClusterSetup::new(&voters);
