@@ -56,7 +56,7 @@ pub(crate) enum Work {
     /// A later one.
     Handshake,
     Requests,
-    /// Its first packet, or its end if it has watches.
+    /// Its first packet, or an end that may take long.
     Other,
 }
 
@@ -116,8 +116,7 @@ impl CnxnReader {
                 Stage::Greeting(greeting) => greeting.step(open, frames, attempt, runner),
                 Stage::Requests(it) => it.step(open, frames, attempt, runner, scratch).map(Some),
                 Stage::End(_) if open.server().is_none() => Ok(None),
-                // It may have millions of watches.
-                Stage::End(_) if matches!(runner, Runner::Selector) && open.has_watches() => {
+                Stage::End(_) if matches!(runner, Runner::Selector) && open.is_slow_to_remove() => {
                     Ok(Some(Wait::Turn))
                 }
                 Stage::End(end) => Ok(end.step(open)),

@@ -71,8 +71,10 @@ impl OpenCnxn {
         servers.is_some_and(|(one, other)| one.is_same(other))
     }
 
-    pub(super) fn has_watches(&self) -> bool {
-        self.serving.as_ref().is_some_and(|server| server.has_watches(&self.cnxn))
+    /// Whether its removal may take long. It may have millions of watches, and between two roles the tree
+    /// may be locked.
+    pub(super) fn is_slow_to_remove(&self) -> bool {
+        self.server().is_some_and(|it| !it.takes_packets() || it.has_watches(&self.cnxn))
     }
 
     /// Removes the connection from the tables and its watches from the tree. From here on it does
