@@ -20,7 +20,8 @@ fetch_zig() {
 build_portable() { # TRIPLE CARGO_ARGUMENT...
   # Debuggers find the .debug file by the build ID, which Zig leaves out by default.
   # The linker that ensure_arm64 names would take Zig's place.
-  CARGO_ZIGBUILD_ZIG_PATH="$zig_home/ziglang/zig" PYTHONPATH="$zig_home" with_progress compiling \
+  # If it finds Python, cargo-zigbuild starts that for each C file of OpenSSL, which takes minutes.
+  CARGO_ZIGBUILD_ZIG_PATH="$zig_home/ziglang/zig" CARGO_ZIGBUILD_PYTHON_PATH=false with_progress compiling \
     env -u CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER \
     "$zig_home/bin/cargo-zigbuild" rustc --profile dist --locked --package zabkeeper --bin zabkeeper \
     --features vendored-openssl --target "$1.$portable_glibc" "${@:2}" -- -Clink-arg=-Wl,--build-id=sha1
