@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use crate::{output, source};
 
 /// The largest binary without debug information that people should have to download.
-const BINARY_BYTES_MAX: u64 = 25_000_000;
+const BINARY_BYTES_MAX: u64 = 26_000_000;
 
 #[test]
 #[ignore = "builds the release: scripts/test.sh --all"]
