@@ -216,6 +216,10 @@ impl Settings {
         self.has_java || self.java_failover != JavaFailover::Nobody
     }
 
+    pub fn lacks_heartbeats(&self) -> bool {
+        self.options.iter().any(|line| line == "leaderChange.silenceTime=0")
+    }
+
     fn choose_options(&mut self, rng: &mut Rng) {
         let mut set = |line: &str| self.options.push(line.to_owned());
         for (odds, key, values) in OPTIONS {

@@ -62,7 +62,7 @@ fn check_silent_leader(ensemble: &mut Ensemble, leader: Sid) {
         _ => nemesis::cut_from_servers(ensemble, leader, LASTING),
     }
     let others = without(ensemble, leader);
-    if settings.options.iter().any(|line| line == "leaderChange.silenceTime=0") {
+    if settings.lacks_heartbeats() {
         return progress::expect_write(ensemble, &others);
     }
     starts::expect_soon(ensemble, "silent-leader", others);

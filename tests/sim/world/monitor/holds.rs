@@ -44,7 +44,7 @@ impl Holds {
             // A leader that was replaced may still propose it, but cannot commit it.
             let is_late = sent_at > moved_at && zxid.epoch() >= facts.history.established;
             let is_unknown =
-                is_late && !is_overtaken && went_to_replaced_java(facts, connection, next);
+                is_late && !is_overtaken && went_to_replaced_leader(facts, connection, next);
             if is_unknown || ((is_overtaken || is_late) && shares_link_to_leader(facts, connection))
             {
                 tally::skipped("no-write-after-move");
@@ -77,14 +77,15 @@ fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
         .is_some_and(|own| others.any(|it| links(it).contains(&Some(own))))
 }
 
-/// Java's leader needs no quorum to take a session. If it was replaced before the client's former
-/// connection began, the new leader never hears of that move.
-fn went_to_replaced_java(facts: &Facts, former: &Connection, next: &Connection) -> bool {
+/// A leader needs no quorum to take a session. With Java's timing or without heartbeats, it may not know
+/// that it was replaced before the client's former connection began. The new leader never hears of that move.
+fn went_to_replaced_leader(facts: &Facts, former: &Connection, next: &Connection) -> bool {
     let roles = facts.roles.latest(former.server).zip(facts.roles.latest(next.server));
     roles.is_some_and(|(new, old)| {
         let leader = old.master.map_or(Some(old), |(sid, _)| facts.roles.latest(sid));
-        leader.is_some_and(|it| server::has_javas_timing(it.process))
-            && old.epoch < new.epoch
+        leader.is_some_and(|it| {
+            server::has_javas_timing(it.process) || facts.settings.lacks_heartbeats()
+        }) && old.epoch < new.epoch
             && former.accepted_at > Some(new.began_at)
     })
 }
