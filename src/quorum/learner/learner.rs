@@ -184,7 +184,7 @@ pub(super) fn learn(
             let (database, outcome) = ended?;
             // A server that has served knows that its epoch is true, and has met a deposed leader.
             if peer.has_guards() && !peer.memory().has_served() {
-                doubt::on_earlier_leader(peer.epochs(), &database, epoch)?;
+                doubt::on_earlier_leader(peer.epochs(), &database, epoch);
             }
             peer.server_slot().set_notice(Some(format!(
                 "Server {} has promised the epoch {accepted}, and cannot follow a leader of the epoch \

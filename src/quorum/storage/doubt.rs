@@ -57,22 +57,26 @@ pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
 }
 
 /// Called when a quorum has chosen an epoch below `currentEpoch`. A leader of `currentEpoch` would have had that
-/// quorum's promise, so both epoch files are wrong, unless the data confirm a later epoch.
+/// quorum's promise, so both epoch files are wrong, or all files are another ensemble's. The member cannot tell
+/// which, and stays out. But it must not win the next election by an epoch that its data do not confirm.
 pub(crate) fn on_earlier_leader(
     epochs: &EpochFiles,
     database: &QuorumDatabase,
     leaders_epoch: Epoch,
-) -> Result<(), PersistenceError> {
+) {
     let (current, last_logged) = (epochs.current_epoch(), database.last_logged_zxid());
     if !(last_logged.epoch()..current).contains(&leaders_epoch) {
-        return Ok(());
+        return;
     }
     log::error!(
         "currentEpoch is {current}, but the ensemble has only reached the epoch {leaders_epoch}, and the data \
          end with {last_logged}. This server does not count until it has synchronised with a leader"
     );
     epochs.fall_back_to(last_logged, Doubt::Evidence);
-    record(epochs, &database.snap_log)
+    // An operator may be emptying the directory.
+    if let Err(error) = record(epochs, &database.snap_log) {
+        log::warn!("{error}");
+    }
 }
 
 /// Call it before a new epoch changes any file, and so the evidence.

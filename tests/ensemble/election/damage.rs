@@ -112,21 +112,17 @@ fn raise_both_epochs(others: Target) -> Option<Cluster> {
 }
 
 #[test]
-fn a_member_with_two_wrong_epochs_repairs_itself() {
-    let mut cluster = raise_both_epochs(Z).unwrap();
-    cluster.await_serving(&[1, 2, 3]);
-    assert_children(&cluster, "/new", 20);
-}
-
-#[test]
 fn two_wrong_epochs_do_not_win_after_a_power_failure() {
-    let Some(mut cluster) = raise_both_epochs(J) else { return };
-    await_status(&cluster, "has promised the epoch 3");
-    cluster.ids().for_each(|id| cluster.node_mut(id).kill());
-    [1, 2].into_iter().for_each(|id| cluster.spawn(id));
-    cluster.node(1).await_log("n.sid:2");
-    cluster.start_all();
-    assert_children(&cluster, "/new", 20);
+    for others in [Z, J] {
+        let Some(mut cluster) = raise_both_epochs(others) else { continue };
+        await_status(&cluster, "has promised the epoch 3");
+        cluster.ids().for_each(|id| cluster.node_mut(id).kill());
+        [1, 2].into_iter().for_each(|id| cluster.spawn(id));
+        await_status(&cluster, "server 3 may have more than the candidate");
+        cluster.spawn(3);
+        cluster.await_serving(&[2, 3]);
+        assert_eq!(cluster.node(3).session().children("/new", false).unwrap().len(), 20);
+    }
 }
 
 #[test]
@@ -147,8 +143,8 @@ fn voters_that_have_served_more_do_not_elect_a_member_with_two_wrong_epochs() {
             cluster.spawn(1);
         }
         cluster.spawn(3);
-        // Java's server stays out until the epochs have caught up.
-        cluster.await_serving(if damaged == Z { &[1, 2, 3] } else { &[2, 3] });
+        // With its files, server 1 stays out until the epochs have caught up.
+        cluster.await_serving(if is_replaced { &[1, 2, 3] } else { &[2, 3] });
         assert_eq!(cluster.node(3).session().children("/new", false).unwrap().len(), 20);
     }
 }
@@ -172,8 +168,9 @@ fn a_voter_that_has_served_only_a_snapshot_refuses_two_wrong_epochs_too() {
     cluster.node_mut(3).kill();
     cluster.spawn(1);
     await_status(&cluster, "Server 1 lacks the committed transaction");
-    cluster.start_all();
-    assert_children(&cluster, "/new", 20);
+    cluster.spawn(3);
+    cluster.await_serving(&[2, 3]);
+    assert_eq!(cluster.node(2).session().children("/new", false).unwrap().len(), 20);
 }
 
 /// All have `/old`, and 3 leads.

@@ -47,7 +47,6 @@ impl Learner<'_> {
 
     fn introduce(&mut self, leader: &QuorumServer) -> Result<(Stream, QuorumPacket), FollowError> {
         let reader = self.connect(leader.clone())?;
-        doubt::record(self.peer.epochs(), &self.database().snap_log)?;
         let start = LearnerStart {
             kind: self.kind,
             accepted_epoch: self.peer.epochs().accepted_epoch(),
@@ -64,6 +63,10 @@ impl Learner<'_> {
         let mut stream = Stream { reader, core, guards, actions };
         self.carry_out(&mut stream)?;
         let first = self.read_packet(&mut stream)?;
+        // A leader of an earlier epoch is refused, and an operator may be emptying this member for that.
+        if first.zxid.epoch() >= self.peer.epochs().accepted_epoch() {
+            doubt::record(self.peer.epochs(), &self.database().snap_log)?;
+        }
         Ok((stream, first))
     }
 

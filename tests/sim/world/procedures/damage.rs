@@ -1,5 +1,5 @@
 //! Members find synced files damaged: bits, sectors, and cut or missing logs, snapshots and epoch files. No
-//! operator repairs a member, and no acknowledged write may be lost.
+//! acknowledged write may be lost, and an operator repairs only a member with two raised epochs.
 
 use super::acknowledged::Written;
 use super::steps::{self, start, stop, without, zxid_of};
@@ -50,14 +50,13 @@ fn one_member(ensemble: &mut Ensemble, data: &mut Acknowledged) {
         damage_any_file(ensemble, sid);
     }
     // Chance seldom raises both epochs, which only the leader's epoch shows to be wrong.
-    if let Some(raised) = epoch_in(ensemble, sid, "currentEpoch").filter(|it| Some(*it) > epoch)
-        && !ensemble.settings.has_javas_timing()
-        && ensemble.rng.is_one_in(2)
-    {
+    let raised = epoch_in(ensemble, sid, "currentEpoch").filter(|it| Some(*it) > epoch);
+    if let Some(raised) = raised.filter(|_| ensemble.rng.is_one_in(2)) {
         for (path, _) in files_of(ensemble, sid, "acceptedEpoch") {
             change(ensemble, sid, (path, raised.to_string().into_bytes()));
         }
     }
+    let looks_foreign = raised.is_some() && raised <= epoch_in(ensemble, sid, "acceptedEpoch");
     crash_in_synchronisation(ensemble, sid);
     start(ensemble, &[sid]);
     ensemble.wait(ensemble.settings.tick);
@@ -68,6 +67,14 @@ fn one_member(ensemble: &mut Ensemble, data: &mut Acknowledged) {
     let leader = steps::leader(ensemble);
     stop(ensemble, &[leader]);
     start(ensemble, &[leader]);
+    if looks_foreign {
+        // Such files may be another ensemble's, so only an operator gives them up.
+        data.write(ensemble, &without(&members, &[sid]));
+        steps::settle(ensemble);
+        stop(ensemble, &[sid]);
+        steps::empty(ensemble, sid);
+        start(ensemble, &[sid]);
+    }
     progress::check_all(ensemble);
 }
 
