@@ -15,6 +15,7 @@
 //! more. The file `currentEpoch` stays as it is, because the logs may come back.
 
 use std::io;
+use std::sync::atomic::Ordering;
 
 use super::epoch_files::{Doubt, EpochFiles, StartEpochs};
 use super::quorum_database::QuorumDatabase;
@@ -53,6 +54,8 @@ pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
     );
     let epochs = EpochFiles::load(files.snap_dir(), last_logged)?;
     epochs.fall_back_to(last_logged, doubt);
+    // The mark does not say whether it is from `on_earlier_leader`. Otherwise no leader has an earlier epoch.
+    epochs.may_be_foreign.store(matches!(loss, Loss::InDoubt(_)), Ordering::Release);
     Ok(epochs)
 }
 
@@ -73,6 +76,7 @@ pub(crate) fn on_earlier_leader(
          end with {last_logged}. This server does not count until it has synchronised with a leader"
     );
     epochs.fall_back_to(last_logged, Doubt::Evidence);
+    epochs.may_be_foreign.store(true, Ordering::Release);
     // An operator may be emptying the directory.
     if let Err(error) = record(epochs, &database.snap_log) {
         log::warn!("{error}");

@@ -54,6 +54,8 @@ pub struct EpochFiles {
     /// Whether the file `copiedTree` exists.
     is_tree_copied: AtomicBool,
     doubt: Mutex<Option<Doubt>>,
+    /// Whether the files are whole, but may be another ensemble's.
+    pub(super) may_be_foreign: AtomicBool,
     /// Whether the files may differ from the values here until the doubt ends.
     is_untrusted: bool,
     /// Whether the start has found both files, and the epoch of a leader that this server has had.
@@ -97,6 +99,7 @@ impl EpochFiles {
             stored: current.at_start,
             is_tree_copied: AtomicBool::new(snap_dir.join(COPIED_TREE_FILE).exists()),
             doubt: Mutex::new(Rank::Leaf, None),
+            may_be_foreign: AtomicBool::new(false),
             is_untrusted: false,
             has_returned: current.in_file > Some(Epoch(0)) && !start.is_just_restored(),
             activated_config: ActivatedConfig::load(snap_dir)?,
@@ -149,6 +152,14 @@ impl EpochFiles {
     /// The epoch in the file, which is later than the current one after a loss of logs.
     pub fn epoch_in_file(&self) -> Epoch {
         self.stored.max(self.current_epoch())
+    }
+
+    /// The epoch that a leader is told. One of an earlier epoch leaves this server out.
+    pub(crate) fn epoch_for_leader(&self) -> Epoch {
+        match self.may_be_foreign.load(Ordering::Acquire) {
+            true => self.epoch_in_file(),
+            false => self.current_epoch(),
+        }
     }
 
     /// Called when this server has won an election, perhaps with the epoch in the file.
