@@ -81,8 +81,8 @@ fi
 
 if [ -z "$quick" ] && has_linter ruff ensure_python_linters "$target"; then
   step "ruff, mypy"
-  "$target/lint-venv/bin/ruff" check --quiet --no-cache scripts tests
-  "$target/lint-venv/bin/mypy" --strict --cache-dir "$target/lint-venv/cache" scripts/bench
+  "$target/lint-venv/bin/ruff" check --quiet --no-cache --target-version py315 --select E4,E7,E9,F scripts tests
+  "$target/lint-venv/bin/mypy" --strict --python-version 3.15 --cache-dir "$target/lint-venv/cache" scripts/bench
 fi
 
 if has_linter shellcheck ensure_shellcheck; then

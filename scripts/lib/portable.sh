@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 portable_glibc=2.17
-zig_version=0.17.1 zigbuild_version=0.24.1
+zig_version=0.17.1 zigbuild_version=0.25.1
 
 # Both come from PyPI, where their makers publish them. Sets zig_home.
 ensure_zig() { # TARGET_DIR

@@ -45,7 +45,7 @@ maven_jars() { # DIRECTORY GROUP:ARTIFACT:VERSION...
     echo '</dependencies></project>'
   } >pom.xml
   mvn --batch-mode --quiet --strict-checksums -DincludeScope=runtime -DoutputDirectory="$directory" \
-    org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies
+    org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
 }
 
 # Unpacks the files of that package whose names match into the working directory. pip checks the digest

@@ -45,8 +45,8 @@ ensure_interop_tools() { # TARGET_DIR
   local status=0
   ensure_kazoo "$1" || status=1
   ensure_kdc "$1" || status=1
-  ensure_directory "$1/curator-5.7.1" "Curator and JUnit" maven_jars new org.apache.curator:curator-recipes:5.7.1 \
-    org.junit.platform:junit-platform-console-standalone:1.11.4 org.json:json:20240303 || status=1
+  ensure_directory "$1/curator-5.9.0" "Curator and JUnit" maven_jars new org.apache.curator:curator-recipes:5.9.0 \
+    org.junit.platform:junit-platform-console-standalone:6.1.3 org.json:json:20261213 || status=1
   { type -P javac && type -P openssl; } >/dev/null || status=1
   return "$status"
 }

@@ -284,7 +284,7 @@ ensure_python_linters() { # TARGET_DIR
   installing_allowed "ruff and mypy" || return 1
   python3 -c 'import venv, ensurepip' 2>/dev/null || apt_install python3 python3-venv || return 1
   python3 -m venv --clear "$venv" &&
-    "$venv/bin/pip" install --quiet --disable-pip-version-check ruff==0.14.0 mypy==1.18.2 </dev/null >&2
+    "$venv/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.9 mypy==2.5.0 </dev/null >&2
 }
 
 # Unpacks packages into a directory, with everything that they need and this machine lacks. Installing

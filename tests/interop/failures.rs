@@ -54,7 +54,7 @@ fn run_pytest(cluster_options: &str) {
 }
 
 fn curator() -> Option<PathBuf> {
-    let jars = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../curator-5.7.1");
+    let jars = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../curator-5.9.0");
     if !jars.is_dir() {
         skip("Curator", "not installed: scripts/test.sh does that");
     }
