@@ -1,6 +1,5 @@
 //! Rules that the compiler does not check: layers, file headers and lengths, forbidden tokens,
 //! thread names, licences. Each failure names the file and line. The tables are at the top.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 90
     container:
       # The scripts install Debian's packages. On Ubuntu, Chromium is only a snap.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Tests make namespaces, trace processes, keep files in /dev/shm, and leave daemons to be reaped.
       options: --privileged --init --shm-size=6g
     steps:

@@ -4,7 +4,7 @@
 #
 # --build-context build=DIR takes the unpacked archive in DIR/zabkeeper, and compiles nothing.
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential libssl-dev pkg-config
 COPY . /source
 # The copy has no .git. For the commit in the version line: --build-arg ZABKEEPER_BUILD_COMMIT=$(git rev-parse HEAD)

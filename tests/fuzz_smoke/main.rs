@@ -3,7 +3,6 @@
 //!
 //! `ZABKEEPER_FUZZ_ITERATIONS` (per target) and `ZABKEEPER_FUZZ_SEED` make it longer or different;
 //! `ZABKEEPER_FUZZ_CORPUS=fuzz/corpus` and `-- --ignored` write the valid inputs for `cargo fuzz run`.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 use std::fs;
 use std::panic::catch_unwind;

@@ -1,6 +1,5 @@
 //! The server on other hosts than the one that runs the tests: a large machine, other file systems,
 //! and disks that lose their power. `scripts/dev/test-hosts.sh` adds old libraries and an older kernel.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod file_systems;
 mod key_stores;

@@ -7,7 +7,6 @@
 //!
 //! The product's library is not linked, because its allocator needs more stack than loom's threads
 //! have. There is no test harness either, because it would also run the sources' own tests.
-#![expect(clippy::unwrap_used, reason = "a test: failing is its work")]
 #![allow(unused, missing_docs, unreachable_pub, reason = "no model uses all of a source")]
 
 mod common;

@@ -5,7 +5,6 @@
 //! `scripts/package.sh` packages the binary of the tests. The tests need root, for a root directory and mounts
 //! of their own, and the Debian that `scripts/lib/setup.sh` makes. Without these they are skipped, unless
 //! `ZABKEEPER_REQUIRE_DEBIAN` is 1.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod archive;
 mod bitnami;

@@ -3,7 +3,6 @@
 //!
 //! Most tests replace the server with a dummy, because they are about the script. The last ones use
 //! the product.
-#![expect(clippy::unwrap_used, reason = "a test: failing is its work")]
 
 mod anywhere;
 mod applications;

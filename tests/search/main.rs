@@ -22,7 +22,6 @@
 //! The search does not cover the threads and sockets, for which it has a small driver of its own. Nor
 //! does it cover more voters, priorities, reconfigurations, the synchronisation, or a silence of
 //! `syncLimit`. A follower's FOLLOWERINFO and ACKEPOCH are one step. The simulator has all of these.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod ensemble;
 mod search;

@@ -6,7 +6,6 @@
 //! - `runner` gives each seed a process, and `suite` has the tests of `cargo test`.
 // With Rust's own `main`, each thread gets a stack for signals, which is a twentieth of a seed's time.
 #![no_main]
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod kernel;
 mod runner;

@@ -18,7 +18,7 @@ fn java_random_bytes(id: i64) -> [u8; 16] {
     const MASK: u64 = (1 << 48) - 1;
     let mut seed = (id as u64 ^ 0xB341_5C00 ^ MULTIPLIER) & MASK;
     let mut bytes = [0; 16];
-    for chunk in bytes.chunks_exact_mut(4) {
+    for chunk in bytes.as_chunks_mut::<4>().0 {
         seed = seed.wrapping_mul(MULTIPLIER).wrapping_add(0xB) & MASK;
         chunk.copy_from_slice(&((seed >> 16) as u32).to_le_bytes());
     }

@@ -2,7 +2,6 @@
 //! `ZOOKEEPER_HOME` names a directory with `lib/*.jar` of Apache ZooKeeper. Without it, or without
 //! `java`, the tests that need Java are skipped with a message. So are those with a full disk if
 //! users of the machine may not create mount namespaces.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod crash;
 mod damage;

@@ -50,7 +50,7 @@ fn write_for_ever(dir: &Path) {
     options.log.pre_alloc_bytes = 64 << 10;
     let mut store = Store::open(&disk, dir, options).unwrap();
     let mut out = std::io::stdout();
-    for round in 0u32.. {
+    for round in 0..u32::MAX {
         for i in 0..round % 7 + 1 {
             let data = match is_large {
                 true => records(store.tree.last_processed_zxid().0),

@@ -1,7 +1,6 @@
 //! Compares the offline tools with Java's: the same commands on the same files give the same
 //! output, errors, exit codes and new files. `expected/` has the results of Java 3.9.4, so the
 //! comparison works without Java. If `ZOOKEEPER_HOME` is set, Java's tools run as well.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test: failing is its work")]
 
 mod addresses;
 mod admin_ports;

@@ -69,7 +69,7 @@ fn count_round_trips(server: SocketAddr) -> (SocketAddr, Arc<AtomicUsize>) {
                     let mut bytes = vec![0; 1 << 20];
                     while let Ok(length @ 1..) = from.read(&mut bytes) {
                         let turn = |count| (count % 2 == side).then_some(count + 1);
-                        let _ = counted.fetch_update(Ordering::SeqCst, Ordering::SeqCst, turn);
+                        let _ = counted.try_update(Ordering::SeqCst, Ordering::SeqCst, turn);
                         let _ = to.write_all(&bytes[..length]); // Either side may end it.
                     }
                     let _ = to.shutdown(Shutdown::Both);

@@ -44,7 +44,10 @@ pub fn java_date(wall_ms: WallMs) -> String {
 }
 
 fn java_date_in(wall_ms: WallMs, zone: &TimeZone) -> String {
-    timestamp(wall_ms).to_zoned(zone.clone()).strftime("%a %b %d %H:%M:%S %Z %Y").to_string()
+    timestamp(wall_ms)
+        .to_zoned_datetime(zone.clone())
+        .strftime("%a %b %d %H:%M:%S %Z %Y")
+        .to_string()
 }
 
 /// A time as `DateFormat` prints it with a short date and a long time, in the local time zone and in
@@ -52,7 +55,7 @@ fn java_date_in(wall_ms: WallMs, zone: &TimeZone) -> String {
 #[must_use]
 pub fn java_short_date_long_time(wall_ms: WallMs) -> String {
     timestamp(wall_ms)
-        .to_zoned(time_zone::local())
+        .to_zoned_datetime(time_zone::local())
         .strftime("%-m/%-d/%y, %-I:%M:%S %p %Z")
         .to_string()
 }
@@ -61,13 +64,16 @@ pub fn java_short_date_long_time(wall_ms: WallMs) -> String {
 /// 3:51:25 AM`.
 #[must_use]
 pub fn java_medium_date_time(wall_ms: WallMs) -> String {
-    timestamp(wall_ms).to_zoned(time_zone::local()).strftime("%b %-d, %Y, %-I:%M:%S %p").to_string()
+    timestamp(wall_ms)
+        .to_zoned_datetime(time_zone::local())
+        .strftime("%b %-d, %Y, %-I:%M:%S %p")
+        .to_string()
 }
 
 /// A time as log4j's `%d{ISO8601}` prints it, in the local time zone: `2026-11-22 03:51:25,123`.
 #[must_use]
 pub fn iso8601(wall_ms: WallMs) -> String {
-    let zoned = timestamp(wall_ms).to_zoned(time_zone::local());
+    let zoned = timestamp(wall_ms).to_zoned_datetime(time_zone::local());
     format!("{},{:03}", zoned.strftime("%Y-%m-%d %H:%M:%S"), zoned.millisecond())
 }
 

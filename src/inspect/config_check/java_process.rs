@@ -105,7 +105,7 @@ impl JavaProcess {
             client_port: port("clientPort").or(ours.listeners.client_port),
             secure_port: port("secureClientPort").or(ours.listeners.secure_client_port),
             tls: &ours.tls,
-            admin_port: Some(self.admin_port).filter(|_| !has_only_tls),
+            admin_port: (!has_only_tls).then_some(self.admin_port),
             command_url: self
                 .setting("admin.commandURL")
                 .map_or(default.command_url, str::to_owned),

@@ -166,7 +166,7 @@ fn create_logins(dir: &Directory) -> Result {
 
 fn new_password() -> Result<String> {
     let mut bytes = [0; 16];
-    getrandom::getrandom(&mut bytes).map_err(failed)?;
+    getrandom::fill(&mut bytes).map_err(failed)?;
     Ok(format!("{:032x}", u128::from_ne_bytes(bytes)))
 }
 

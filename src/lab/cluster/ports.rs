@@ -36,7 +36,7 @@ pub(super) fn unused() -> Result<Unused> {
     let used = BTreeSet::from_iter(sockets.iter().map(|socket| socket.address.port()));
     // Nothing shows the ports of a cluster that is stopped. Random ones are seldom the same.
     let mut random = [0; 2];
-    getrandom::getrandom(&mut random).map_err(failed)?;
+    getrandom::fill(&mut random).map_err(failed)?;
     let random = u16::from_ne_bytes(random);
     let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
     let locked = blocks(&used, random / BLOCK_SIZE).into_iter().find_map(lock);

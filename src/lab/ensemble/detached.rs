@@ -66,7 +66,7 @@ impl DetachedMember {
         detaching.args(["cluster", "detach", "--dir"]).arg(&self.0.dir);
         detaching.arg("--").arg(program).args(command.get_args());
         detaching.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
-        let now = jiff::Zoned::now().strftime("%F %T");
+        let now = jiff::ZonedDateTime::now().strftime("%F %T");
         let log = self.0.redirect(&mut detaching);
         log.and_then(|mut log| writeln!(log, "--- {now} {}", program.display()))
             .with_context(|| self.shown("log"))?;

@@ -50,7 +50,7 @@ pub(super) fn soak(options: &Options) -> Result<u8> {
         signal_hook::flag::register(signal, Arc::clone(&is_interrupted)).map_err(setup)?;
     }
     let mut random = [0; 4];
-    getrandom::getrandom(&mut random).map_err(setup)?;
+    getrandom::fill(&mut random).map_err(setup)?;
     let seed = options.seed.unwrap_or(u32::from_ne_bytes(random).into());
     let default_dir = || env::temp_dir().join(format!("zabkeeper-soak-{}", process::id()));
     let servers = Servers::new(&options.dir.clone().unwrap_or_else(default_dir))?;

@@ -90,7 +90,7 @@ impl Line {
 
     /// The time of day, in the local time zone.
     pub fn clock(&self) -> String {
-        self.time.to_zoned(time_zone::local()).strftime("%H:%M:%S%.3f").to_string()
+        self.time.to_zoned_datetime(time_zone::local()).strftime("%H:%M:%S%.3f").to_string()
     }
 
     /// The type and the main fields, without control characters.

@@ -98,7 +98,7 @@ impl ClientLogin for DigestMd5ClientLogin {
 /// Unpredictable text from the system's random numbers: 40 characters, as in Java.
 fn random_nonce() -> Result<String, SaslError> {
     let mut bytes = [0; NONCE_BYTES];
-    getrandom::getrandom(&mut bytes).map_err(|error| SaslError::login(error.to_string()))?;
+    getrandom::fill(&mut bytes).map_err(|error| SaslError::login(error.to_string()))?;
     Ok(STANDARD.encode(bytes))
 }
 

@@ -54,7 +54,7 @@ impl LogLag {
     /// The lag in ms, if the log has been given all up to `last`.
     pub fn measure(&mut self, last: Zxid, synced: Zxid) -> u64 {
         let now_ms = time::elapsed_ms();
-        let newest = Some((last, now_ms)).filter(|_| last > synced);
+        let newest = (last > synced).then_some((last, now_ms));
         self.unsynced = self.unsynced.filter(|(zxid, _)| *zxid > synced).or(newest);
         self.unsynced.map_or(0, |(_, since_ms)| (now_ms - since_ms).unsigned_abs())
     }

@@ -478,7 +478,8 @@ impl Serving {
     /// for a client.
     pub(super) fn work(&self) -> Option<Working<'_>> {
         self.0.working.fetch_add(1, Ordering::SeqCst);
-        Some(Working(&self.0)).filter(|_| self.takes_packets())
+        let working = Working(&self.0);
+        self.takes_packets().then_some(working)
     }
 
     /// Whether both are claims on one server.

@@ -168,11 +168,11 @@ fn stat_bytes(stat: &StatPersisted) -> [u8; STAT_BYTES] {
     let ints = [stat.version, stat.cversion, stat.aversion];
     let (head, owner) = bytes.split_at_mut(52);
     let (long_part, int_part) = head.split_at_mut(40);
-    for (place, value) in long_part.chunks_exact_mut(8).zip(longs) {
-        place.copy_from_slice(&value.to_be_bytes());
+    for (place, value) in long_part.as_chunks_mut().0.iter_mut().zip(longs) {
+        *place = value.to_be_bytes();
     }
-    for (place, value) in int_part.chunks_exact_mut(4).zip(ints) {
-        place.copy_from_slice(&value.to_be_bytes());
+    for (place, value) in int_part.as_chunks_mut().0.iter_mut().zip(ints) {
+        *place = value.to_be_bytes();
     }
     owner.copy_from_slice(&stat.ephemeral_owner.to_be_bytes());
     bytes

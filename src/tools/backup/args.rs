@@ -329,7 +329,8 @@ fn parse_time(text: &str) -> Result<i64, String> {
     if let Ok(time) = text.parse::<Timestamp>() {
         return Ok(time.as_millisecond());
     }
-    let local = text.parse::<civil::DateTime>().and_then(|time| time.to_zoned(time_zone::local()));
+    let local =
+        text.parse::<civil::DateTime>().and_then(|time| time.to_zoned_datetime(time_zone::local()));
     local
         .map(|time| time.timestamp().as_millisecond())
         .map_err(|_| "expected a time such as 2026-12-21T09:30:00Z".to_owned())

@@ -68,7 +68,7 @@ mod tests {
         let left = expired(&manifest, 1000).unwrap();
         assert_eq!(left.snapshots.len(), 2);
         assert_eq!(restorable(&manifest), Some((Zxid(2), Zxid(30))));
-        manifest.snapshots.truncate(0);
+        manifest.snapshots.clear();
         assert_eq!((expired(&manifest, 1000), restorable(&manifest)), (None, None));
     }
 

@@ -156,7 +156,7 @@ impl Watch<'_> {
             let line = json!({"time": time, "event": name, "path": path, "zxid": zxid, "message": message});
             self.out.println(format_args!("{line}"));
         } else {
-            let clock = now.to_zoned(time_zone::local()).strftime("%H:%M:%S%.3f");
+            let clock = now.to_zoned_datetime(time_zone::local()).strftime("%H:%M:%S%.3f");
             self.out.print(format_args!("{clock} {name:15} {:11} {path}", zxid.unwrap_or("-")));
             if let Some(message) = message {
                 self.out.print(format_args!(" ({message})"));

@@ -13,7 +13,7 @@ use crate::common::config::client_options::{read_auth_file, variable};
 /// The scheme and the credentials.
 pub(super) fn load() -> io::Result<(String, String)> {
     let mut password = [0; 16];
-    getrandom::getrandom(&mut password).map_err(|error| io::Error::other(error.to_string()))?;
+    getrandom::fill(&mut password).map_err(|error| io::Error::other(error.to_string()))?;
     let new = format!("import:{:032x}", u128::from_be_bytes(password));
     Ok(kept_or(&new).unwrap_or_else(|why| {
         eprintln!(

@@ -670,7 +670,7 @@ impl<'a> Parser<'a> {
         let members = by_key(&entries(&bytes).map_err(|error| refuse(&error.message))?);
         let version = members.get("version").map_or(Some(Zxid(0)), |text| Zxid::from_hex(text));
         let version = version.ok_or_else(|| refuse("its version is not a hexadecimal number"))?;
-        Ok(Some(members).filter(|_| version > committed))
+        Ok((version > committed).then_some(members))
     }
 
     /// Says what to do with a server that has no line of its own.

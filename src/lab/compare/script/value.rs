@@ -165,11 +165,8 @@ pub(super) fn hex(digits: &str) -> Result<Vec<u8>, SyntaxError> {
         .map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok()))
         .collect::<Option<_>>()
         .ok_or_else(bad)?;
-    let pairs = nibbles.chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return Err(bad());
-    }
-    Ok(pairs.map(|pair| pair.iter().fold(0, |byte, nibble| byte << 4 | nibble)).collect())
+    let (pairs, []) = nibbles.as_chunks() else { return Err(bad()) };
+    Ok(pairs.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 /// `(31 world:anyone, 1 ip:::1)`. Ids with blanks or marks are quoted.

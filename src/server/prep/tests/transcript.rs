@@ -25,7 +25,7 @@ use crate::throttle::reply_limits::ReplyLimits;
 use crate::tree::NoWatches;
 
 fn bytes(hex: &str) -> Vec<u8> {
-    let digits = hex.as_bytes().chunks_exact(2).filter(|_| hex != "-");
+    let digits = hex.as_bytes().as_chunks::<2>().0.iter().filter(|_| hex != "-");
     digits.map(|two| u8::from_str_radix(std::str::from_utf8(two).unwrap(), 16).unwrap()).collect()
 }
 
@@ -205,7 +205,7 @@ fn replay(text: &str, lag: usize) {
                 replay.create_session(session(id));
             }
             ["auth", id, ids @ ..] => {
-                let ids = ids.chunks_exact(2).map(|id| Id::new(id[0], id[1])).collect();
+                let ids = ids.as_chunks::<2>().0.iter().map(|id| Id::new(id[0], id[1])).collect();
                 replay.auth.insert(session(id), ids);
             }
             ["req", id, cxid, op, body, zxid, err, reply] => {

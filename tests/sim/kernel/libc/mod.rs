@@ -23,6 +23,7 @@ macro_rules! replace {
     ($(fn $name:ident($($arg:ident: $kind:ty),*) -> $result:ty $(, if $condition:expr)? => $body:expr;)*) => {$(
         #[unsafe(no_mangle)]
         #[allow(unused_unsafe, clippy::redundant_closure_call, reason = "depends on the body")]
+        #[allow(suspicious_runtime_symbol_definitions, reason = "`exit` never returns, although its type may")]
         unsafe extern "C" fn $name($($arg: $kind),*) -> $result {
             if $crate::kernel::is_simulated() $(&& $condition)? {
                 // SAFETY: the caller keeps the contract of glibc's function.
