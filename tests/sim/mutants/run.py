@@ -94,7 +94,7 @@ def build(tree):
         sys.exit("the mutants do not compile")
     messages = [json.loads(line) for line in built.stdout.splitlines()]
     programs = [it["executable"] for it in messages if it.get("executable") and it["profile"]["test"]]
-    return tree / "target/sim/deps" / Path(programs[0]).name
+    return Path(programs[0])
 
 
 def check(tree: Path) -> int:
