@@ -196,7 +196,9 @@ test_systemd() {
 check_notify() {
   local pid
   boot
-  in_debian 'dpkg --purge zookeeperd zookeeper' >>"$WORK/dpkg.log" 2>&1
+  # The purge of Java's package can leave a server that is still starting, and its unit active.
+  await_service
+  in_debian 'systemctl stop zookeeper; dpkg --purge zookeeperd zookeeper' >>"$WORK/dpkg.log" 2>&1
   install_ours
   says active/running echo "$(property ActiveState)/$(property SubState)"
   says standalone property StatusText
