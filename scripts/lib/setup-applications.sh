@@ -15,12 +15,13 @@ setup_top="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.." && pwd -
 applications=(kafka bookkeeper helix hbase)
 # In tests/applications.
 declare -A application_classes=([kafka]=Kafka [bookkeeper]=Bookies [helix]=Helix [hbase]=HBase)
-# The program's own artifact is the first. Kafka leaves the choice of a logger to its archive.
+# The program's own artifact is the first. Kafka leaves the choice of a logger to its archive. Hadoop
+# runs on Java 25 from 3.4.3 on.
 declare -A application_artifacts=(
   [kafka]='org.apache.kafka:kafka_2.13:3.9.2 org.slf4j:slf4j-reload4j:1.7.36'
   [bookkeeper]='org.apache.bookkeeper:bookkeeper-server:4.17.2'
   [helix]='org.apache.helix:helix-core:1.4.3'
-  [hbase]='org.apache.hbase:hbase-server:2.6.4-hadoop3'
+  [hbase]="org.apache.hbase:hbase-server:2.6.4-hadoop3 $(echo org.apache.hadoop:hadoop-{common,auth}:3.4.3)"
 )
 
 application_jars() { # TARGET_DIR NAME
