@@ -78,6 +78,10 @@ fn worse_on_purpose_has_bounds() {
     assert_eq!(closed("cut:follower:3s", &moved), worse);
     assert_eq!(verdict("cut:leader:3s", Measure::Closed, &[7], &[15; 3], &with_idle), worse);
 
+    let restarted = |case, ms| verdict(case, Measure::LockReleaseMs, &[7000; 3], &[ms; 3], &[]);
+    assert_eq!(restarted("kill:all:0s@8s", 18_000), on_purpose);
+    assert_eq!(restarted("kill:all:0s@8s", 19_000), worse);
+    assert_eq!(restarted("kill:follower:0s@8s", 18_000), worse);
     let lock = |ms| verdict("pause:leader:3s", Measure::LockReleaseMs, &[7000; 3], &[ms; 3], &[]);
     assert_eq!((lock(10_000), lock(17_000)), (on_purpose, worse));
     let lock =

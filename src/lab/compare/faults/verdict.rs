@@ -178,6 +178,8 @@ fn purpose(
     // Where all members are equally sick, none can do better than the leader.
     let has_failed_over = run.get(Measure::LeaderChanges) > 0
         && at_leader.iter().any(|it| it.target == Target::Leader || it.kind.ends_process());
+    // The same member may win again.
+    let has_new_epoch = has_failed_over || at_leader.iter().any(|it| it.kind.ends_process());
     let is_cut_off = at_leader.iter().any(|fault| fault.kind.loses_packets());
     let has_cut_follower =
         case.faults.iter().any(|it| it.target == Target::Follower && it.kind.loses_packets());
@@ -204,7 +206,7 @@ fn purpose(
         Measure::LockReleaseMs if is_within(measure, 3000) => {
             Some("a dead client's lock may stay up to 3 s longer")
         }
-        Measure::LockReleaseMs if has_failed_over && is_within(measure, 3000 + timeout_ms) => {
+        Measure::LockReleaseMs if has_new_epoch && is_within(measure, 3000 + timeout_ms) => {
             Some("a change of leader restarts a dead client's timeout once")
         }
         Measure::ReaderWaitMs
