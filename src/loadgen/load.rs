@@ -61,7 +61,7 @@ struct Driver<'a> {
 impl LoadWorker {
     /// Runs until the end of the measured time, then closes the sessions.
     pub fn run(self, control: &Control) -> Outcome {
-        let is_alone = self.sessions.len() == 1 && self.rate.is_none();
+        let is_alone = self.is_alone();
         let (mut driver, first) = match Driver::new(self, control) {
             Ok(driver) => driver,
             Err(error) => return Outcome::of(|_| Err(error)),
@@ -71,6 +71,11 @@ impl LoadWorker {
             driver.outcome.lost(&error);
         }
         driver.finish()
+    }
+
+    /// Whether it may block. With more in flight, the server may wait for it to read while it writes.
+    fn is_alone(&self) -> bool {
+        self.sessions.len() == 1 && self.window <= 1 && self.rate.is_none()
     }
 }
 
@@ -101,7 +106,7 @@ impl<'a> Driver<'a> {
     /// The driver, and the time between requests of an open loop.
     fn new(worker: LoadWorker, control: &'a Control) -> io::Result<(Self, Option<f64>)> {
         let poller = Poller::new()?;
-        let is_alone = worker.sessions.len() == 1 && worker.rate.is_none();
+        let is_alone = worker.is_alone();
         let sessions: Vec<Session> = worker.sessions.into_iter().map(Session::new).collect();
         for (index, session) in sessions.iter().enumerate() {
             let stream = session.link.stream();

@@ -35,6 +35,14 @@ fn the_clients_of_a_killed_follower_are_counted_and_keep_their_watches() {
 }
 
 #[test]
+fn one_session_pipelines_more_than_the_sockets_hold() {
+    let cluster = Cluster::start(&ClusterSetup::new(&[Zabkeeper]));
+    let line = "bench multi --sessions 1 --nodes 1 --ops 1000 --window 128 --count 128";
+    let server = cluster.node(1).addr().to_string();
+    crate::support::outcome::zabkeeper(&format!("{line} --servers {server}")).done();
+}
+
+#[test]
 fn retained_creates_keep_the_tree_at_its_size() {
     let mut cluster = Cluster::prepare(&ClusterSetup::new(&[Zabkeeper; 3]));
     start_with_leader_3(&mut cluster);
