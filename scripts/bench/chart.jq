@@ -37,7 +37,7 @@ rect { fill: var(--back) } text { fill: var(--text) } line { stroke: var(--text)
 .better { fill: #3b8eea } .worse { fill: #e16f24 }
 </style>",
     "<rect width=\"100%\" height=\"100%\" rx=\"6\"/>",
-    ("How many times faster or smaller zabkeeper is than \($groups[0].java | sub(" with .*"; ""))" | text("bold"; 16; 26)),
+    ("How many times faster or smaller zabkeeper is than \($groups[0].java | sub(" (on|with) .*"; ""))" | text("bold"; 16; 26)),
     ("Java = 1" | text("soft"; x_of(1) - 24; 56)),
     ("Java" | text("soft end"; 735; 56)), ("zabkeeper" | text("soft end"; 815; 56)),
     ($lines | to_entries[] | (76 + line_height * .key) as $y | .value
