@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use jiff::{Timestamp, civil};
+use jiff::{Timestamp, ZonedDateTime, civil};
 
 use super::manifest::parse_zxid;
 use crate::ToolError;
@@ -329,9 +329,14 @@ fn parse_time(text: &str) -> Result<i64, String> {
     if let Ok(time) = text.parse::<Timestamp>() {
         return Ok(time.as_millisecond());
     }
-    let local =
-        text.parse::<civil::DateTime>().and_then(|time| time.to_zoned_datetime(time_zone::local()));
-    local
+    // A civil time would drop the name of a zone in silence.
+    let zoned = match text.contains('[') {
+        true => text.parse::<ZonedDateTime>(),
+        false => text
+            .parse::<civil::DateTime>()
+            .and_then(|time| time.to_zoned_datetime(time_zone::local())),
+    };
+    zoned
         .map(|time| time.timestamp().as_millisecond())
         .map_err(|_| "expected a time such as 2026-12-21T09:30:00Z".to_owned())
 }
@@ -354,6 +359,8 @@ mod tests {
         }
         assert_eq!(parse_time("1970-01-01T01:00:00Z"), Ok(3_600_000));
         assert_eq!(parse_time("1970-01-01T01:00:00+01:00"), Ok(0));
+        assert_eq!(parse_time("1970-01-01T03:00:00[+03:00]"), Ok(0));
+        assert!(parse_time("1970-01-01T03:00:00[No/Where]").is_err());
         assert!(parse_time("2026-12-21 09:30").is_ok() && parse_time("yesterday").is_err());
     }
 }
