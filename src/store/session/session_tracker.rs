@@ -187,6 +187,13 @@ impl SessionTrackerImpl {
         expirer: Arc<dyn SessionExpirer>,
         listener: &Arc<dyn ServerListener>,
     ) -> io::Result<SessionTrackerThread> {
+        if expirer.expires_after_stalls() {
+            // A stall may begin before the thread has run.
+            let now_ms = (self.clock)();
+            let mut state = self.state.lock();
+            state.expires_after_stalls = true;
+            state.stalls.sleep_until(now_ms);
+        }
         let stop = StopSignal::default();
         let (tracker, stopped) = (Arc::clone(self), stop.clone());
         let body = move || {
