@@ -9,6 +9,7 @@ use crate::common::sync::{Mutex, Rank};
 use crate::peer::quorum_peer::QuorumPeer;
 use crate::proto::ServerId;
 use crate::server::state::zk_database::ZkDatabase;
+use crate::storage::epoch_files::Doubt;
 use crate::storage::quorum_database::QuorumDatabase;
 use crate::zab::sync_plan::SyncOptions;
 
@@ -20,6 +21,8 @@ pub(crate) struct SyncSource {
     pub(crate) diff_throttler: Arc<LearnerSyncThrottler>,
     pub(crate) snap_throttler: Arc<LearnerSyncThrottler>,
     snapshot_required: Mutex<BTreeSet<ServerId>>,
+    /// Whether this server lacked files when its role began. The doubt itself ends with the new epoch.
+    lacked_files: bool,
 }
 
 impl SyncSource {
@@ -33,6 +36,7 @@ impl SyncSource {
             diff_throttler: throttler(SyncType::Diff, &live.max_concurrent_diff_syncs),
             snap_throttler: throttler(SyncType::Snap, &live.max_concurrent_snap_syncs),
             snapshot_required: Mutex::new(Rank::Leaf, BTreeSet::new()),
+            lacked_files: peer.epochs().doubt() == Some(Doubt::Evidence),
         })
     }
 
@@ -47,6 +51,8 @@ impl SyncSource {
         SyncOptions {
             force_snapshot: self.peer.settings().leader.force_snapshot_sync || is_required,
             is_txn_log_sync_enabled: self.txn_log.is_enabled(),
+            has_unproven_data: self.peer.has_guards()
+                && (self.lacked_files || self.peer.epochs().is_tree_copied()),
         }
     }
 }

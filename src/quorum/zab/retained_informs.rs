@@ -139,7 +139,11 @@ mod tests {
     ) {
         let committed: VecDeque<_> = logged.map(|counter| entry(START + counter)).collect();
         let history = informs.history(&committed, Zxid(applied));
-        let options = SyncOptions { force_snapshot: false, is_txn_log_sync_enabled: true };
+        let options = SyncOptions {
+            force_snapshot: false,
+            is_txn_log_sync_enabled: true,
+            has_unproven_data: false,
+        };
         let counters = |entries: Vec<&Arc<TxnLogEntry>>| -> Vec<i64> {
             entries.iter().map(|entry| entry.zxid().counter()).collect()
         };

@@ -15,6 +15,9 @@
 //! - Transactions that are committed but not yet in the committed log (`toBeApplied`) count as part
 //!   of it. Java makes a learner cut off such a transaction and sends it again, so for a moment
 //!   there is one copy less than promised.
+//! - A leader with unproven data sends a DIFF to a learner that ends where the epoch began, while the
+//!   whole epoch is in memory. A snapshot would replace that learner's tree before the two are
+//!   compared, and would outrank its logs on a disk that is mounted late.
 //! - TRUNC goes only to a transaction of the learner's own epoch. In an older epoch the learner may
 //!   have transactions that never were in the leader's history. Java has this rule only
 //!   within the committed log.
@@ -51,6 +54,8 @@ pub struct SyncOptions {
     pub force_snapshot: bool,
     /// False if a negative `snapshotSizeFactor` has switched it off.
     pub is_txn_log_sync_enabled: bool,
+    /// Whether the leader's tree is a copy of an unconfirmed one, or it was elected although it lacks files.
+    pub has_unproven_data: bool,
 }
 
 /// The first packet of a synchronisation that is not a snapshot.
@@ -114,6 +119,10 @@ pub fn sync_follower(peer: Zxid, history: &LeaderHistory<'_>, options: SyncOptio
         }
     } else if min <= peer && peer <= max {
         queue_committed_proposals(peer, history).unwrap_or_else(SyncPlan::Snapshot)
+    } else if options.has_unproven_data
+        && let Some(entries) = history.whole_epoch_after(peer)
+    {
+        send(peer, SyncStart::Diff(max), entries)
     } else if peer < min && options.is_txn_log_sync_enabled && history.knows_its_last_txn() {
         SyncPlan::TxnLog
     } else {
@@ -140,6 +149,18 @@ impl LeaderHistory<'_> {
         let last = self.committed.back().map_or(Zxid(i64::MIN), |entry| entry.zxid());
         let later = self.to_be_applied.iter().filter(move |entry| entry.zxid() > last);
         self.committed.iter().chain(later)
+    }
+
+    /// The transactions of the leader's epoch, if the learner ends where that began and memory has them all.
+    /// An empty learner has nothing that a snapshot could hide.
+    fn whole_epoch_after(&self, peer: Zxid) -> Option<Vec<Arc<TxnLogEntry>>> {
+        let is_at_base = peer == self.base && peer > Zxid(0);
+        let entries = is_at_base.then(|| Vec::from_iter(self.entries().cloned()))?;
+        let is_whole = match entries.is_empty() {
+            true => begins_epoch(self.last_processed),
+            false => is_contiguous(peer, &entries),
+        };
+        is_whole.then_some(entries)
     }
 
     /// Only that zxid shows whether the log is complete. A server that has started from a snapshot of an

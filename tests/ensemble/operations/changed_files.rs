@@ -248,6 +248,11 @@ fn mount_late(case: Case<'_>, cluster: &mut Cluster, dir: &str) {
     // Voters that miss logs elect a leader only when all are there. The mount hides some too.
     let start = if dir == "log" { Cluster::start_all } else { start };
     start(cluster);
+    // Any follower may join after the epoch has begun. A snapshot of that epoch would outrank its late logs.
+    let is_follower = |id: &usize| cluster.node(*id).mode().as_deref() == Some("follower");
+    if let Some(follower) = cluster.ids().find(is_follower).filter(|_| dir == "log") {
+        cluster.restart(follower);
+    }
     let line = "cksum volume/*";
     let before = on(cluster, 1, line);
     let mount = format!("ln -sfn ../volume {dir}/version-2");

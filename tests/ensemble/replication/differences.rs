@@ -9,6 +9,7 @@ use zabkeeper::client::ZooKeeper;
 use zabkeeper::proto::messages::CreateRequest;
 use zabkeeper::proto::{Acl, CreateMode, OpCode};
 
+use crate::harness::administered::{Administered, patient};
 use crate::harness::cluster::{Cluster, ClusterSetup, ELECTION_TIMEOUT};
 use crate::harness::scenarios::{create, read, send_create, start_with_leader_3, stop_and_compare};
 use crate::support::server::Target::{self, Java as J, Zabkeeper as Z};
@@ -245,35 +246,43 @@ fn two_right_trees_outlive_a_wrong_leader_that_they_meet_one_by_one() {
     }
 }
 
-/// The wrong leader gives its tree to a member that was away for long. That copy is no vote for it.
+/// The wrong leader gives its tree to a member that was away for long. That copy is no vote for it. When the
+/// copy leads, it sends no snapshot to the member with the right tree, although that one joins late.
 #[test]
 fn the_last_right_tree_is_not_outvoted_by_a_copy_of_the_wrong_one() {
-    // The leader sends no history from its log.
-    let setup = ClusterSetup::new(&[Z, Z, Z]).property("zookeeper.snapshotSizeFactor=-1");
-    let mut cluster = Cluster::start(&setup);
-    write(&cluster, 1, "/value", 1);
-    cluster.await_same_zxid(&[1, 2, 3]);
-    cluster.stop_all();
-    falsify(&cluster, 3, b"/value0", b"/wrong0");
-    cluster.spawn(1);
-    cluster.spawn(3);
-    assert_eq!(cluster.await_leader(&[1, 3]), 3);
-    // More than the leader has in memory.
-    write(&cluster, 3, "/new", 600);
-    cluster.spawn(2);
-    cluster.node(2).await_log("Getting a snapshot from leader");
-    cluster.await_same_zxid(&[1, 2, 3]);
-    let said = |cluster: &Cluster| cluster.node(1).log().matches(SAID).count();
-    let before = said(&cluster);
-    cluster.restart(3);
-    cluster.await_that("another comparison", || (said(&cluster) > before).then_some(()));
-    cluster.await_serving(&[1]);
-    let mut client = cluster.node(1).session();
-    assert!(read(&mut client, "/value0").is_some(), "{}", cluster.report());
-    client.close().unwrap();
-    let (log, dir) = (cluster.node(1).log(), cluster.node(1).version_dir());
-    assert!(!dir.join("replaced").exists() && !log.contains("will take the place"), "{log}");
-    assert!(cluster.node(2).version_dir().join("copiedTree").exists());
+    for has_new_writes in [false, true] {
+        // The leader sends no history from its log.
+        let setup = patient(&[Z, Z, Z]).property("zookeeper.snapshotSizeFactor=-1");
+        let mut cluster = Administered::start(&setup, 3);
+        write(&cluster, 1, "/value", 1);
+        cluster.await_same_zxid(&[1, 2, 3]);
+        cluster.stop_all();
+        falsify(&cluster, 3, b"/value0", b"/wrong0");
+        cluster.spawn(1);
+        cluster.spawn(3);
+        assert_eq!(cluster.await_leader(&[1, 3]), 3);
+        // More than the leader has in memory.
+        write(&cluster, 3, "/new", 600);
+        cluster.start_node(2);
+        assert!(cluster.node(2).version_dir().join("copiedTree").exists());
+        cluster.await_same_zxid(&[1, 2, 3]);
+        cluster.node_mut(1).stop();
+        cluster.transfer("--to 2");
+        if has_new_writes {
+            write(&cluster, 2, "/later", 5);
+        }
+
+        let said = |cluster: &Cluster| cluster.node(1).log().matches(SAID).count();
+        let before = said(&cluster);
+        cluster.start_node(1);
+        let mut client = cluster.node(1).session();
+        assert!(read(&mut client, "/value0").is_some(), "{}", cluster.report());
+        client.close().unwrap();
+        cluster.await_that("another comparison", || (said(&cluster) > before).then_some(()));
+        let (log, dir) = (cluster.node(1).log(), cluster.node(1).version_dir());
+        assert!(!dir.join("replaced").exists() && !log.contains("will take the place"), "{log}");
+        assert!(cluster.node(2).version_dir().join("copiedTree").exists());
+    }
 }
 
 /// All start at once, and the old one has the longest history: it is elected, but stands alone.

@@ -5,7 +5,8 @@ use crate::guards::divergence::TreeDigest;
 use crate::proto::Epoch;
 use crate::zab::testing::entry;
 
-const OPTIONS: SyncOptions = SyncOptions { force_snapshot: false, is_txn_log_sync_enabled: true };
+const OPTIONS: SyncOptions =
+    SyncOptions { force_snapshot: false, is_txn_log_sync_enabled: true, has_unproven_data: false };
 
 /// Zxids are written `5:7`: epoch and counter.
 fn zxid(text: &str) -> Zxid {
@@ -191,6 +192,30 @@ fn a_learner_that_ends_where_the_epoch_began_is_treated_as_any_other() {
     check_based("5:9", "7:9", "7:8 7:9", "", "5:9", "LOG");
     check_based("5:9", "7:2", "5:8 5:9 7:1 7:2", "", "5:9", "DIFF 7:2 P7:1 C7:1 P7:2 C7:2 | 7:2");
     check_based("5:9", "7:3", "7:1 7:3", "", "5:9", "LOG");
+}
+
+#[test]
+fn a_leader_with_unproven_data_sends_such_a_learner_no_snapshot() {
+    let check = |base, last_processed, committed, peer, expected| {
+        let history = LeaderHistory {
+            base: zxid(base),
+            last_processed: zxid(last_processed),
+            last_applied: zxid(last_processed),
+            committed: &entries(committed),
+            to_be_applied: &VecDeque::new(),
+        };
+        let options = SyncOptions { has_unproven_data: true, ..OPTIONS };
+        assert_eq!(text(&sync_follower(zxid(peer), &history, options)), expected, "peer {peer}");
+    };
+    check("5:9", "7:0", "", "5:9", "DIFF 7:0 | 5:9");
+    check("6:0", "7:0", "", "6:0", "DIFF 7:0 | 6:0");
+    check("5:9", "7:2", "7:1 7:2", "5:9", "DIFF 7:2 P7:1 C7:1 P7:2 C7:2 | 7:2");
+    check("5:9", "7:2", "7:1 7:2", "5:8", "LOG");
+    check("0:0", "1:0", "", "0:0", "SNAP TooOld");
+    // Memory lacks a part of the epoch.
+    check("5:9", "7:9", "7:8 7:9", "5:9", "LOG");
+    check("5:9", "7:3", "7:1 7:3", "5:9", "LOG");
+    check("5:9", "7:9", "", "5:9", "LOG");
 }
 
 #[test]
