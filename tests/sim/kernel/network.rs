@@ -15,8 +15,8 @@ use libc::{
 use super::descriptors::{Events, Kind, ObjectId};
 use super::host::HostId;
 use super::observer::Endpoint;
-use super::scheduler::Timer;
-use super::{Kernel, MICROSECOND, MILLISECOND, Nanos, SECOND, Sys};
+use super::scheduler::{Timer, Waiter, wait_for};
+use super::{Kernel, MICROSECOND, MILLISECOND, Nanos, SECOND, Sys, now, with};
 
 /// Linux first repeats a lost packet after this time and a round trip.
 const RETRANSMISSION: Nanos = 200 * MILLISECOND;
@@ -48,6 +48,8 @@ pub struct Network {
     pub lookup_time: Nanos,
     /// Whether all lookups fail.
     pub is_dns_down: bool,
+    /// The threads that wait for a slow lookup.
+    slow_lookups: Vec<Waiter>,
     /// The sockets that `bind` has given a port.
     bound: Vec<ObjectId>,
     ports_used: u16,
@@ -62,6 +64,7 @@ impl Default for Network {
             closed_ports: BTreeSet::new(),
             has_proxies: false,
             is_dns_down: false,
+            slow_lookups: Vec::new(),
             latency: 200 * MICROSECOND,
             delays: BTreeMap::new(),
             window_bytes: 256 << 10,
@@ -72,6 +75,29 @@ impl Default for Network {
             ports_used: 0,
             has_backoff: false,
             backoffs: BTreeMap::new(),
+        }
+    }
+}
+
+/// Takes the time of one lookup.
+pub(super) fn wait_for_dns() {
+    let time = with(|kernel| kernel.rng.below(kernel.network.lookup_time));
+    let mut has_waited = false;
+    wait_for(Some(now() + time), |kernel, waiter| {
+        if std::mem::replace(&mut has_waited, true) {
+            return Some(());
+        }
+        kernel.network.slow_lookups.extend((time > MILLISECOND).then_some(waiter));
+        None
+    });
+}
+
+impl Kernel {
+    /// Call it when a process starts. All processes share the lookups in flight here, but a real one would
+    /// begin its own, and so not wait for a fault that is over.
+    pub(super) fn end_stale_lookups(&mut self) {
+        if self.network.lookup_time <= MILLISECOND {
+            std::mem::take(&mut self.network.slow_lookups).into_iter().for_each(|it| self.wake(it));
         }
     }
 }

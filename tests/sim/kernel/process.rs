@@ -120,6 +120,7 @@ impl Kernel {
 pub fn spawn(host: HostId, main: impl FnOnce() -> u8 + Send + 'static) -> ProcessId {
     let process = with(|kernel| {
         assert!(kernel.hosts[host].has_power);
+        kernel.end_stale_lookups();
         kernel.processes.push(Process::new(host));
         kernel.processes.len() - 1
     });

@@ -11,7 +11,8 @@ use libc::{
 use super::{bytes, bytes_mut, deadline, is_ours, items, items_mut, nanos, replace, text};
 use crate::kernel::descriptors::{self, Fd, Kind, ObjectId, when_ready};
 use crate::kernel::host::crash_point;
-use crate::kernel::scheduler::{sleep, step};
+use crate::kernel::network::wait_for_dns;
+use crate::kernel::scheduler::step;
 use crate::kernel::{MICROSECOND, MILLISECOND, Nanos, SECOND, Sys, with};
 
 replace! {
@@ -206,7 +207,7 @@ fn look_up(name: &str) -> Option<Ipv4Addr> {
         return Some(Ipv4Addr::LOCALHOST);
     }
     name.parse().ok().or_else(|| {
-        sleep(with(|kernel| kernel.rng.below(kernel.network.lookup_time)));
+        wait_for_dns();
         with(|kernel| {
             kernel.network.names.get(name).copied().filter(|_| !kernel.network.is_dns_down)
         })
