@@ -52,7 +52,9 @@ impl Roles {
                 role.serves_since.get_or_insert(kernel.now);
             }
             let ends = ["Disconnected from leader", "Shutdown called"];
-            if ends.iter().any(|start| line.starts_with(start)) {
+            // A standalone server has stopped serving, although its process may wait for the disk.
+            let is_stopping = role.epoch == Epoch(0) && line == "Shutting down";
+            if is_stopping || ends.iter().any(|start| line.starts_with(start)) {
                 role.ended_at.get_or_insert(kernel.now);
             }
         }
