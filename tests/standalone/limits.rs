@@ -12,6 +12,7 @@ use crate::support::{TIMEOUT, wait_until};
 use crate::{PLAIN, scenario};
 
 static FEW_PER_ADDRESS: Flavor = Flavor::bare(&["maxClientCnxns=3"], &[]);
+static NO_THREADS: Flavor = Flavor::new(&["dedicatedConnectionThreads=0"], &[]);
 static FEW: Flavor = Flavor::bare(
     &[
         "maxCnxns=4",
@@ -176,6 +177,40 @@ scenario!(a_client_that_does_not_read_holds_up_nobody on PLAIN, |s| {
     }
     s.note("all answers came in order");
 });
+
+scenario!(a_client_may_send_a_long_pipeline_before_it_reads on PLAIN, |s| {
+    send_before_reading(s);
+});
+scenario!(a_parked_client_may_send_a_long_pipeline_too on NO_THREADS, |s| {
+    send_before_reading(s);
+});
+
+/// kazoo reads nothing while it writes a request. Both directions get more than the sockets' buffers hold.
+fn send_before_reading(s: &ScenarioRun<'_>) {
+    let mut a = s.client("a");
+    let big = vec![b'x'; 1_000_000];
+    let mut set = "/t".to_owned().to_bytes();
+    set.put_bytes(Some(&big));
+    set.put_i32(-1);
+    a.wire.send(1, OpCode::SetData.as_i32(), &set);
+    assert_eq!(a.wire.packet().header.err, 0);
+    let mut bytes = Vec::new();
+    for xid in 1..=100 {
+        let frame = match xid <= 60 {
+            true => request_frame(xid, OpCode::GetData.as_i32(), &data_request("/t")),
+            false => request_frame(xid, OpCode::SetData.as_i32(), &set),
+        };
+        bytes.put_bytes(Some(&frame));
+    }
+    a.wire.wire().set_write_timeout(Some(TIMEOUT)).unwrap();
+    a.wire.send_raw(&bytes);
+    for xid in 1..=100 {
+        let packet = a.wire.packet();
+        assert_eq!((packet.header.xid, packet.header.err), (xid, 0));
+        assert_eq!(packet.body.len() > big.len(), xid <= 60);
+    }
+    s.note("all answers came in order");
+}
 
 scenario!(events_to_a_client_that_does_not_read_hold_up_nobody on PLAIN, |s| {
     let mut slow = s.client("slow");

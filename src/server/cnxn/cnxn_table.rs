@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use super::outbox::Flush;
@@ -42,6 +42,8 @@ pub struct CnxnTable {
     next_id: AtomicU32,
     outstanding_handshakes: AtomicI64,
     unsent: Arc<UnsentTotal>,
+    /// The bytes of requests that connections have read ahead.
+    pub(super) read_ahead_bytes: Arc<AtomicUsize>,
     selectors: Vec<SelectorHandle>,
     traffic: Traffic,
     rate_limits: RateLimits,
@@ -58,6 +60,7 @@ impl CnxnTable {
             next_id: AtomicU32::new(1),
             outstanding_handshakes: AtomicI64::new(0),
             unsent: Arc::new(UnsentTotal::new(replies)),
+            read_ahead_bytes: Arc::default(),
             selectors,
             traffic: Traffic::default(),
             rate_limits: RateLimits::default(),

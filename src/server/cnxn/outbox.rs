@@ -18,7 +18,7 @@ use crate::common::net::send_queue::{Outgoing, Queue, SendQueue, Sent};
 use crate::common::net::wire::Wire;
 use crate::common::sync::{MutexGuard, Rank};
 
-/// If a connection has more unsent bytes than this, the server stops reading from it.
+/// If a connection has more unsent bytes than this, the server handles no more of its requests.
 pub const UNSENT_BYTES_MAX: usize = 1 << 20;
 /// An emptied buffer up to this capacity is kept for the next replies.
 const SPARE_BYTES_MAX: usize = 16 << 10;
@@ -313,7 +313,7 @@ impl Outbox {
         self.queue.close();
     }
 
-    /// Whether the server must stop reading until the client has read something.
+    /// Whether its requests must wait until the client has read something.
     pub fn is_full(&self) -> bool {
         self.lock().unsent() > UNSENT_BYTES_MAX
     }

@@ -13,6 +13,7 @@ use super::frame::{FrameReader, SMALL_BYTES};
 use super::greeting::Greeting;
 use super::handshake::Handshake;
 use super::open_cnxn::OpenCnxn;
+use super::read_ahead::ReadAhead;
 use super::requests::{Requests, Runner};
 use super::wait::Wait;
 use crate::cnxn::client_tls::Security;
@@ -30,6 +31,8 @@ const READS_MAX: usize = 16;
 pub(crate) struct CnxnReader {
     open: OpenCnxn,
     frames: FrameReader,
+    /// The bytes after the frames that have left the socket.
+    ahead: ReadAhead,
     stage: Stage,
     /// For the first of the frames.
     attempt: Attempt,
@@ -73,6 +76,7 @@ impl CnxnReader {
             }
         };
         Box::new(CnxnReader {
+            ahead: ReadAhead::new(Arc::clone(&open.slot().cnxns().read_ahead_bytes)),
             open,
             frames: FrameReader::default(),
             stage,
@@ -171,7 +175,8 @@ impl CnxnReader {
     /// socket's timeout.
     pub(crate) fn block(&mut self, timeout: Duration, buffer: &mut [u8; SMALL_BYTES]) -> bool {
         if let Wait::Bytes(_) = self.wait {
-            return self.frames.fill(buffer, |bytes| self.open.cnxn().wire().read(bytes));
+            let receive = |bytes: &mut [u8]| self.open.cnxn().wire().read(bytes);
+            return self.frames.fill(buffer, |bytes| self.ahead.read(bytes, receive));
         }
         let until = Instant::now() + timeout;
         while !self.is_wait_over() {
@@ -183,19 +188,38 @@ impl CnxnReader {
             if let Err(reason) = self.wait.block(&mut self.open, since, until) {
                 self.end(reason);
             }
+            self.read_ahead();
         }
         true
     }
 
-    /// Reads what has come by `now`, if it waits for that. Does not block.
+    /// Lets a client finish its writes, if it has to read before its next request is handled.
+    fn read_ahead(&mut self) {
+        let cnxn = self.open.cnxn();
+        let is_waiting = self.wait == Wait::Room && cnxn.outbox().lacks_room();
+        if is_waiting && self.ahead.fill(|bytes| cnxn.wire().read_now(bytes)) {
+            // The client may have more, so the next poll comes soon.
+            self.polled_since = None;
+        }
+    }
+
+    /// Whether a read may return something although the socket has nothing.
+    pub(crate) fn may_have_more(&self) -> bool {
+        !self.ahead.is_empty() || self.cnxn().wire().may_have_more()
+    }
+
+    /// Reads what has come by `now`, if it waits for that or for its client. Does not block.
     pub(crate) fn receive(&mut self, now: Instant, buffer: &mut [u8; SMALL_BYTES]) {
+        if !matches!(self.wait, Wait::Bytes(_)) {
+            return self.read_ahead();
+        }
         let wire = self.open.cnxn().wire();
-        let read = |bytes: &mut [u8]| wire.read_now(bytes);
-        if !matches!(self.wait, Wait::Bytes(_)) || !self.frames.fill(buffer, read) {
+        let mut read = |bytes: &mut [u8]| self.ahead.read(bytes, |bytes| wire.read_now(bytes));
+        if !self.frames.fill(buffer, &mut read) {
             return;
         }
         for _ in 1..READS_MAX {
-            if self.frames.expected().is_none() || !self.frames.fill(buffer, read) {
+            if self.frames.expected().is_none() || !self.frames.fill(buffer, &mut read) {
                 break;
             }
         }

@@ -9,5 +9,6 @@ pub mod frame;
 mod greeting;
 mod handshake;
 pub(super) mod open_cnxn;
+mod read_ahead;
 pub(super) mod requests;
 pub(super) mod wait;

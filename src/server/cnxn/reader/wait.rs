@@ -101,7 +101,7 @@ impl Wait {
     ) -> Result<(), Disconnect> {
         let outbox = open.cnxn().outbox();
         match self {
-            Wait::Room => outbox.wait_for_room(until),
+            Wait::Room => outbox.wait_for_room(until.min(self.next_poll(since))),
             Wait::Session => outbox.wait_until_established(until),
             Wait::Server => _ = open.find_server(Some(until))?,
             _ => {

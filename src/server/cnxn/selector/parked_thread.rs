@@ -99,7 +99,7 @@ impl ParkedThread {
         let reader = &mut parked.reader;
         match reader.wait() {
             Wait::Turn => self.ready.push(parked),
-            Wait::Bytes(_) if reader.cnxn().wire().may_have_more() => self.ready.push(parked),
+            Wait::Bytes(_) if reader.may_have_more() => self.ready.push(parked),
             Wait::Bytes(_) => {
                 reader.free_buffers_if_idle();
                 self.parked.add(parked);
