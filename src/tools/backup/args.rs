@@ -329,16 +329,21 @@ fn parse_time(text: &str) -> Result<i64, String> {
     if let Ok(time) = text.parse::<Timestamp>() {
         return Ok(time.as_millisecond());
     }
+    let invalid = |_| "expected a time such as 2026-12-21T09:30:00Z".to_owned();
+    let time: civil::DateTime = text.parse().map_err(invalid)?;
     // A civil time would drop the name of a zone in silence.
-    let zoned = match text.contains('[') {
-        true => text.parse::<ZonedDateTime>(),
-        false => text
-            .parse::<civil::DateTime>()
-            .and_then(|time| time.to_zoned_datetime(time_zone::local())),
+    let zone = match text.contains('[') {
+        true => text.parse::<ZonedDateTime>().map_err(invalid)?.time_zone().clone(),
+        false => time_zone::local(),
     };
-    zoned
-        .map(|time| time.timestamp().as_millisecond())
-        .map_err(|_| "expected a time such as 2026-12-21T09:30:00Z".to_owned())
+    let time = zone.to_ambiguous_timestamp(time);
+    if time.is_ambiguous() {
+        return Err(
+            "a change of the clocks repeats or skips this time; add its offset, such as +02:00"
+                .to_owned(),
+        );
+    }
+    time.unambiguous().map(|time| time.as_millisecond()).map_err(invalid)
 }
 
 #[cfg(test)]

@@ -36,6 +36,22 @@ fn a_forgotten_log_directory_fails_everywhere_until_it_is_named() {
 }
 
 #[test]
+fn a_local_time_at_a_change_of_the_clocks_needs_its_offset() {
+    let site = Site::start(&[]);
+    site.fill("/a", 1);
+    site.run(BACKUP).done();
+    let restore =
+        |time| site.run(&format!("TZ=CET-1CEST,M3.5.0,M10.5.0/3 {RESTORE} --to-time {time}"));
+    for time in ["2026-10-25T02:30", "2026-03-29T02:30"] {
+        assert!(restore(time).err.contains("add its offset"), "{time}");
+    }
+    for time in ["2026-10-25T02:30+02:00", "2026-10-25T03:30"] {
+        let err = restore(time).err;
+        assert!(!err.contains("invalid value"), "{err}");
+    }
+}
+
+#[test]
 fn a_standalone_server_that_has_lost_the_end_of_its_log_stops_a_restore() {
     let mut site = Site::start(&[]);
     site.fill("/a", 10);
