@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::os::unix::process::CommandExt;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -289,7 +289,11 @@ fn a_step_has_a_deadline() {
 #[test]
 fn ctrl_c_leaves_no_process_and_no_file() {
     let folder = Folder::with("start\npause 1\nwait leader 1\n");
-    let mut command = folder.command("my.story --left zabkeeper");
+    // A shell starts its background jobs with SIGINT ignored, and children inherit that.
+    let mut command = Command::new("env");
+    command.args(["--default-signal=INT", env!("CARGO_BIN_EXE_zabkeeper"), "compare", "story"]);
+    command.args(["my.story", "--left", "zabkeeper"]);
+    command.current_dir(&folder.0).env("TMPDIR", folder.0.path().join("tmp"));
     let mut child = command.process_group(0).stderr(Stdio::piped()).spawn().unwrap();
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
     assert!(progress.any(|line| line.unwrap().contains("line 3")));
@@ -303,7 +307,7 @@ fn ctrl_c_leaves_no_process_and_no_file() {
     };
     assert!(processes() >= 6);
     kill_process_group(Pid::from_child(&child), Signal::INT).unwrap();
-    assert!(!child.wait().unwrap().success());
+    assert_eq!(child.wait().unwrap().signal(), Some(Signal::INT.as_raw()));
     let deadline = Instant::now() + Duration::from_secs(60);
     while processes() > 0 || !folder.is_clean() {
         assert!(Instant::now() < deadline, "{} processes are left", processes());
