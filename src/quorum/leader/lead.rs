@@ -102,7 +102,9 @@ fn lead_with(
             return Ok((database, Outcome::NoQuorum { has_timed_out, is_unreached }));
         }
     };
-    if let Err(error) = doubt::end(leader.peer().epochs(), &database.snap_log) {
+    let epochs = leader.peer().epochs();
+    let reported = doubt::report_unrepaired_loss(leader.peer().my_id(), epochs, &database);
+    if let Err(error) = reported.and_then(|()| doubt::end(epochs, &database.snap_log)) {
         shut_down(leader, &mut acceptor, &error.to_string());
         return Err(error.into());
     }

@@ -508,6 +508,11 @@ impl Learner<'_> {
                 log::info!("Set the current epoch to {epoch}");
             }
             LearnerAction::SendAck(zxid) => {
+                // An observer's master may lag.
+                if self.kind == LearnerKind::Follower {
+                    let (my_id, epochs) = (self.peer.my_id(), self.peer.epochs());
+                    doubt::report_unrepaired_loss(my_id, epochs, self.database())?;
+                }
                 doubt::end(self.peer.epochs(), &self.database().snap_log)?;
                 self.peer.state().set_sync_mode(SyncMode::None);
                 self.connected().link.send_acks([zxid]);

@@ -19,8 +19,10 @@ use std::sync::atomic::Ordering;
 
 use super::epoch_files::{Doubt, EpochFiles, StartEpochs};
 use super::quorum_database::QuorumDatabase;
-use crate::persistence::{FileTxnSnapLog, Loss, PersistenceError};
-use crate::proto::Epoch;
+use crate::persistence::{
+    FileTxnSnapLog, Loss, PersistenceError, lost_writes_file, mark_lost_writes,
+};
+use crate::proto::{Epoch, ServerId};
 
 /// Loads the epochs at the start, and judges the files. Errors: those of [`EpochFiles::load`].
 pub fn load_epochs(database: &QuorumDatabase) -> io::Result<EpochFiles> {
@@ -86,6 +88,33 @@ pub(crate) fn on_earlier_leader(
 /// Call it before a new epoch changes any file, and so the evidence.
 pub(crate) fn record(epochs: &EpochFiles, files: &FileTxnSnapLog) -> Result<(), PersistenceError> {
     if epochs.doubt() == Some(Doubt::Evidence) { files.mark_doubt() } else { Ok(()) }
+}
+
+/// Call it before [`end`] on a voter, whose history is then its ensemble's. If that lacks what the voter had
+/// served, no voter had it, and the end of the doubt would remove the only evidence.
+pub(crate) fn report_unrepaired_loss(
+    my_id: ServerId,
+    epochs: &EpochFiles,
+    database: &QuorumDatabase,
+) -> Result<(), PersistenceError> {
+    let files = &database.snap_log;
+    let kept = database.last_logged_zxid().max(files.last_zxid_seen());
+    let Some(served) = files.missing_served.filter(|served| *served > kept) else { return Ok(()) };
+    let mark = lost_writes_file(files.snap_dir());
+    // An earlier report may name files to rescue.
+    if epochs.doubt() != Some(Doubt::Evidence) || files.disk().exists(&mark) {
+        return Ok(());
+    }
+    let text = format!(
+        "Server {my_id} has given up transactions that it had served: its files lack those after {kept}, \
+         up to {served}, and so does its ensemble. If a disk was not mounted, stop all servers now, and \
+         mount it. Otherwise restore them from a backup. Then remove {}",
+        mark.display()
+    );
+    log::error!("{text}");
+    mark_lost_writes(files.disk().as_ref(), files.snap_dir(), &text)?;
+    files.own_files().look_for_lost_writes();
+    Ok(())
 }
 
 /// Called when the member has the history of a new epoch on its disk.

@@ -169,6 +169,8 @@ pub struct FileTxnSnapLog {
     /// The snapshot of an empty database, if this process has created one.
     pub(super) empty_snapshot: Option<PathBuf>,
     loss: Option<Loss>,
+    /// The last transaction that this member had served, if the start has not found it.
+    pub missing_served: Option<Zxid>,
     /// Why the last recovery has failed, if a member goes on without its files. Nothing may read or write
     /// logs and snapshots until a leader's snapshot has replaced them.
     pub damage: Option<String>,
@@ -212,6 +214,7 @@ impl FileTxnSnapLog {
             is_recovered: false,
             empty_snapshot: None,
             loss: None,
+            missing_served: None,
             damage: None,
             has_other_voters: false,
             disk,
@@ -364,6 +367,7 @@ impl FileTxnSnapLog {
     fn judge_loss(&mut self, history: &History, logged: Zxid) -> Result<(), PersistenceError> {
         let reached = logged.max(history.base());
         self.loss = history.loss(logged);
+        self.missing_served = history.served_after(reached);
         match self.loss.clone() {
             Some(loss @ Loss::Unsaved(_)) => {
                 return Err(PersistenceError::Unsaved(loss.to_string()));

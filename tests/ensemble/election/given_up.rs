@@ -96,6 +96,26 @@ fn a_member_remembers_what_it_has_served_over_a_stop() {
 }
 
 #[test]
+fn voters_report_served_writes_only_if_none_of_them_has_the_logs() {
+    for losers in [&[1, 3][..], &[1, 2, 3]] {
+        let mut cluster = start([Z; 3]).unwrap();
+        create_children(&mut cluster.node(3).session(), "/new", 20);
+        cluster.await_same_zxid(&[1, 2, 3]);
+        cluster.stop_all();
+        losers.iter().for_each(|id| drop(shell(&cluster.node(*id).version_dir(), "rm log.*")));
+        cluster.start_all();
+        let is_lost = losers.len() == 3;
+        let leader = cluster.node(cluster.await_leader(&[1, 2, 3]));
+        assert_eq!(leader.metric("lost_writes").is_some(), is_lost, "{}", cluster.report());
+        let status = zabkeeper(&format!("status {}", leader.addr())).out;
+        assert_eq!(status.contains("has given up transactions that it had served"), is_lost);
+        assert_children(&cluster, "/new", if is_lost { 0 } else { 20 });
+        let has_reported = |id: usize| cluster.node(id).version_dir().join("lostWrites").exists();
+        assert_eq!(cluster.ids().any(has_reported), is_lost);
+    }
+}
+
+#[test]
 fn a_member_keeps_its_files_if_the_others_have_begun_again_in_the_same_epoch() {
     // The new history is shorter, longer, and too long for a DIFF.
     for count in [1, 30, 600] {

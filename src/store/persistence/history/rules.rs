@@ -146,6 +146,11 @@ impl History {
         shown.filter(|zxid| zxid.counter() != 0).max()
     }
 
+    /// The last transaction that the server had served when it stopped, if that is later than `end`.
+    pub(crate) fn served_after(&self, end: Zxid) -> Option<Zxid> {
+        self.marks.served().filter(|served| *served > end)
+    }
+
     /// What is missing if the logs end with `logged`, which is `Zxid::NONE` if they hold nothing.
     pub fn loss(&self, logged: Zxid) -> Option<Loss> {
         let base = self.base();
