@@ -326,16 +326,16 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// Milliseconds since 1970.
 fn parse_time(text: &str) -> Result<i64, String> {
-    if let Ok(time) = text.parse::<Timestamp>() {
-        return Ok(time.as_millisecond());
-    }
     let invalid = |_| "expected a time such as 2026-12-21T09:30:00Z".to_owned();
-    let time: civil::DateTime = text.parse().map_err(invalid)?;
-    // A civil time would drop the name of a zone in silence.
+    // The other parsers drop the name of a zone in silence, even one that contradicts the offset.
     let zone = match text.contains('[') {
         true => text.parse::<ZonedDateTime>().map_err(invalid)?.time_zone().clone(),
         false => time_zone::local(),
     };
+    if let Ok(time) = text.parse::<Timestamp>() {
+        return Ok(time.as_millisecond());
+    }
+    let time: civil::DateTime = text.parse().map_err(invalid)?;
     let time = zone.to_ambiguous_timestamp(time);
     if time.is_ambiguous() {
         return Err(
@@ -366,6 +366,7 @@ mod tests {
         assert_eq!(parse_time("1970-01-01T01:00:00+01:00"), Ok(0));
         assert_eq!(parse_time("1970-01-01T03:00:00[+03:00]"), Ok(0));
         assert!(parse_time("1970-01-01T03:00:00[No/Where]").is_err());
+        assert!(parse_time("1970-01-01T03:00:00+01:00[+03:00]").is_err());
         assert!(parse_time("2026-12-21 09:30").is_ok() && parse_time("yesterday").is_err());
     }
 }
