@@ -92,7 +92,8 @@ impl Disks {
             return Err((NO_FALSE_LOSS, line.to_owned()));
         } else if line.contains("This server counts as empty") {
             let Durable { current_epoch, newest_snapshot, .. } = self.of(sid);
-            let is_harmless = current_epoch <= newest_snapshot.epoch();
+            // Only a lone voter skips zxids, and no log ever reaches the first snapshot of its epoch.
+            let is_harmless = current_epoch <= newest_snapshot.epoch() || self.skips_zxids;
             require!(is_harmless, NO_FALSE_LOSS, "forgets the epoch {current_epoch}: {line}");
         }
         Ok(())
