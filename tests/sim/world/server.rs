@@ -1,7 +1,6 @@
 //! One server: its host, its files, and its process, which is the product's own `main`.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Mutex;
 
 use zabkeeper::run::quorum_peer_main;
 
@@ -14,13 +13,6 @@ use crate::kernel::process::{self, End, ProcessId, ProcessState};
 use crate::kernel::rng::Rng;
 use crate::kernel::trace::note;
 use crate::kernel::{self, MICROSECOND, MILLISECOND, Nanos};
-
-static WITH_JAVAS_TIMING: Mutex<Vec<ProcessId>> = Mutex::new(Vec::new());
-
-/// For the monitor, which sees processes but not the ensemble.
-pub fn has_javas_timing(process: ProcessId) -> bool {
-    WITH_JAVAS_TIMING.lock().unwrap().contains(&process)
-}
 
 pub const ZOO_CFG: &str = "/zk/conf/zoo.cfg";
 
@@ -113,9 +105,6 @@ impl Server {
         let mut args = [vec![ZOO_CFG.to_owned(), own], settings.flags.clone()].concat();
         args.extend(self.program.choose_failover(settings));
         self.process = Some(process::spawn(self.host, || quorum_peer_main::run(args).value()));
-        if self.program.has_javas_timing() {
-            WITH_JAVAS_TIMING.lock().unwrap().extend(self.process);
-        }
     }
 
     pub fn kill(&self) {

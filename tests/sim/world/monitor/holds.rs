@@ -10,7 +10,7 @@ use super::connections::Connection;
 use super::facts::Facts;
 use super::{Verdict, require};
 use crate::kernel::{MILLISECOND, Nanos, duration};
-use crate::world::{server, tally};
+use crate::world::tally;
 
 /// A server does not notice a pause of this length.
 const UNNOTICED_PAUSE: Nanos = 500 * MILLISECOND;
@@ -77,15 +77,14 @@ fn shares_link_to_leader(facts: &Facts, connection: &Connection) -> bool {
         .is_some_and(|own| others.any(|it| links(it).contains(&Some(own))))
 }
 
-/// A leader needs no quorum to take a session. With Java's timing or without heartbeats, it may not know
+/// A leader needs no quorum to take a session. Without a lease, it may not know
 /// that it was replaced before the client's former connection began. The new leader never hears of that move.
 fn went_to_replaced_leader(facts: &Facts, former: &Connection, next: &Connection) -> bool {
     let roles = facts.roles.latest(former.server).zip(facts.roles.latest(next.server));
     roles.is_some_and(|(new, old)| {
         let leader = old.master.map_or(Some(old), |(sid, _)| facts.roles.latest(sid));
-        leader.is_some_and(|it| {
-            server::has_javas_timing(it.process) || facts.settings.lacks_heartbeats()
-        }) && old.epoch < new.epoch
+        leader.is_some_and(|it| !it.has_lease)
+            && old.epoch < new.epoch
             && former.accepted_at > Some(new.began_at)
     })
 }
