@@ -101,17 +101,21 @@ pub(crate) fn report_unrepaired_loss(
     let kept = database.last_logged_zxid().max(files.last_zxid_seen());
     let Some(served) = files.missing_served.filter(|served| *served > kept) else { return Ok(()) };
     let mark = lost_writes_file(files.snap_dir());
-    // An earlier report may name files to rescue.
-    if epochs.doubt() != Some(Doubt::Evidence) || files.disk().exists(&mark) {
+    if epochs.doubt() != Some(Doubt::Evidence) {
         return Ok(());
     }
     let text = format!(
         "Server {my_id} has given up transactions that it had served: its files lack those after {kept}, \
-         up to {served}, and so does its ensemble. If a disk was not mounted, stop all servers now, and \
-         mount it. Otherwise restore them from a backup. Then remove {}",
+         up to {served}, and so does its ensemble. If a disk was not mounted, stop all servers now. Move \
+         the new logs away before you mount it, because only they have the writes since this start. \
+         Otherwise restore from a backup. Then remove {}",
         mark.display()
     );
     log::error!("{text}");
+    // An earlier report may name files to rescue.
+    if files.disk().exists(&mark) {
+        return Ok(());
+    }
     mark_lost_writes(files.disk().as_ref(), files.snap_dir(), &text)?;
     files.own_files().look_for_lost_writes();
     Ok(())

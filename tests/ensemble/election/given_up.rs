@@ -116,6 +116,21 @@ fn voters_report_served_writes_only_if_none_of_them_has_the_logs() {
 }
 
 #[test]
+fn an_earlier_report_of_lost_writes_stays_and_hides_no_later_one() {
+    let mut cluster = start([Z; 3]).unwrap();
+    create_children(&mut cluster.node(3).session(), "/new", 20);
+    cluster.await_same_zxid(&[1, 2, 3]);
+    cluster.stop_all();
+    for id in cluster.ids() {
+        shell(&cluster.node(id).version_dir(), "rm log.* && echo earlier >lostWrites");
+    }
+    cluster.start_all();
+    let leader = cluster.node(cluster.await_leader(&[1, 2, 3]));
+    leader.await_log("has given up transactions that it had served");
+    assert_eq!(shell(&leader.version_dir(), "cat lostWrites").trim(), "earlier");
+}
+
+#[test]
 fn a_member_keeps_its_files_if_the_others_have_begun_again_in_the_same_epoch() {
     // The new history is shorter, longer, and too long for a DIFF.
     for count in [1, 30, 600] {
