@@ -45,9 +45,9 @@ pub struct Reaction {
 /// `vote` has the rest. `config` is the sender's configuration, if it has sent one.
 ///
 /// Deliberate difference: of two servers that do not know each other as voters, Java's answer each
-/// other's answers for ever. Here only a voter, or a server with a newer configuration, answers a
-/// non-member. And this server does not tell its round to a server whose newer configuration leaves
-/// it out: the other one would not count the vote, but answer it.
+/// other's answers for ever. Here only a voter, a follower, or a server with a newer configuration
+/// answers a non-voter. And this server does not tell its round to a server whose newer configuration
+/// leaves it out: the other one would not count the vote, but answer it.
 #[must_use]
 pub fn react(
     membership: &Membership,
@@ -60,8 +60,10 @@ pub fn react(
     let own_version = membership.committed().version();
     let config_version = config.map_or(Zxid(0), QuorumVerifier::version);
     if !membership.is_voter(sid) {
-        let has_news = own_version > config_version
-            || (own_version == config_version && membership.is_voter(membership.my_id()));
+        // A joiner follows without a vote. The sender may know a pending configuration that needs both.
+        let is_asked =
+            membership.is_voter(membership.my_id()) || own.state == ServerState::Following;
+        let has_news = own_version > config_version || (own_version == config_version && is_asked);
         if !has_news || state.is_some_and(|state| state != ServerState::Looking) {
             return Reaction::default();
         }
@@ -208,6 +210,22 @@ mod tests {
         };
         assert!(answers(1, 5, 5) && answers(1, 5, 4) && !answers(1, 5, 6));
         assert!(!answers(4, 5, 5) && answers(4, 5, 4) && !answers(4, 5, 6));
+    }
+
+    #[test]
+    fn a_joiner_that_follows_tells_an_observer_its_leader() {
+        let answers = |own: ServerState, sender: ServerState| {
+            let membership = Membership::new(ServerId(9), config(5));
+            let own = own_state(own);
+            let (vote, theirs) = (own.current_vote, config(5));
+            react(&membership, &own, ServerId(4), Some(sender), vote, Some(&theirs))
+                .answer
+                .is_some()
+        };
+        use ServerState::{Following, Looking};
+        assert!(answers(Following, Looking));
+        // Each of these answers could be answered again, for ever.
+        assert!(!answers(Looking, Looking) && !answers(Following, Following));
     }
 
     #[test]
