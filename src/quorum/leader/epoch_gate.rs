@@ -299,6 +299,10 @@ impl EpochMaster for EpochGate {
         Ok(())
     }
 
+    fn needs_snapshot(&self, sid: ServerId) -> bool {
+        self.state.lock().core.needs_snapshot(sid)
+    }
+
     fn wait_for_new_leader_ack(&self, sid: ServerId, zxid: Zxid) -> Result<(), LearnerError> {
         let (deadline, oracle) = (self.deadline(), self.peer.oracle().says());
         let mut state = self.state.lock();

@@ -132,6 +132,11 @@ pub(crate) trait EpochMaster {
     /// Waits until a quorum has promised the epoch.
     fn wait_for_epoch_ack(&self, sid: ServerId, summary: StateSummary) -> Result<(), LearnerError>;
 
+    /// Whether the learner's acknowledgement of NEWLEADER is worth something only after a snapshot.
+    fn needs_snapshot(&self, _sid: ServerId) -> bool {
+        false
+    }
+
     /// Waits until a quorum has the history.
     fn wait_for_new_leader_ack(&self, sid: ServerId, zxid: Zxid) -> Result<(), LearnerError>;
 

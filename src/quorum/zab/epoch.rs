@@ -12,6 +12,7 @@
 //! - While a reconfiguration is pending, each step needs quorums of both configurations. Java needs only
 //!   the active one for the first two. But if this leader has missed the commit, the new members may have
 //!   started the same epoch, and have transactions that a synchronisation would cut off.
+//! - An observer that the pending configuration promotes gets a snapshot; see `needs_snapshot`.
 //! - A follower that cannot lead yet may be ahead of the leader; see `may_cut`.
 //! - The new epoch is not below the version of the configuration. A server outside the configuration does
 //!   not raise it, and an accepted epoch that would make zxids negative is refused.
@@ -98,8 +99,7 @@ pub struct EpochNegotiation {
     pub(crate) quorum: Arc<JointQuorum>,
     /// The servers that have the pending configuration in effect already.
     ahead_in_config: BTreeSet<ServerId>,
-    /// The servers that observe so far. They keep no promises, and perhaps no log, even if the pending
-    /// configuration gives them a vote.
+    /// The voters that have introduced themselves as observers.
     observing: BTreeSet<ServerId>,
     /// The leader's own history.
     pub(crate) summary: StateSummary,
@@ -282,8 +282,18 @@ impl EpochNegotiation {
         self.quorum.ack_sets(&self.new_leader)
     }
 
+    /// Whether `sid` must get the history as a snapshot, because it observes and still counts. An observer
+    /// syncs `acceptedEpoch` and a snapshot before it answers, as a follower does. But it may acknowledge
+    /// NEWLEADER with a DIFF only in its memory.
+    pub fn needs_snapshot(&self, sid: ServerId) -> bool {
+        !self.has_quorum_formed && self.observing.contains(&sid) && self.counts(sid)
+    }
+
+    /// An observer counts only if the pending configuration promotes it, which it may not know. With the id
+    /// of an active voter it is another server than that voter.
     pub(crate) fn counts(&self, sid: ServerId) -> bool {
-        self.quorum.is_voter(sid) && !self.observing.contains(&sid)
+        let is_active_voter = self.quorum.committed().is_voter(sid);
+        self.quorum.is_voter(sid) && !(is_active_voter && self.observing.contains(&sid))
     }
 
     /// Whether `sid` may lose what it has beyond this leader's history. That holds for a server that gets
@@ -477,17 +487,30 @@ mod tests {
     }
 
     #[test]
-    fn an_observer_does_not_count_although_the_pending_configuration_gives_it_a_vote() {
+    fn a_promoted_observer_counts_and_needs_a_snapshot() {
         let quorum = joint(&[3]).with_last_seen(&voters(&[3, 4], Zxid(1)));
-        let mut core = EpochNegotiation::new(ME, summary(0, 0), Arc::new(quorum));
+        let (mut core, sid) =
+            (EpochNegotiation::new(ME, summary(0, 0), quorum.into()), ServerId(4));
         core.get_epoch_to_propose(ME, Epoch(0), Nothing).unwrap();
-        let mut connect = |learner_type| {
-            core.learner(ServerId(4), learner_type, Zxid(0));
-            core.get_epoch_to_propose(ServerId(4), Epoch(0), Nothing).unwrap()
-        };
-        assert_eq!(connect(LearnerType::Observer), EpochProgress::Waiting);
+        core.learner(sid, LearnerType::Participant, Zxid(0));
+        assert!(!core.needs_snapshot(sid));
+        core.learner(sid, LearnerType::Observer, Zxid(0));
         let decided = EpochProgress::WriteAcceptedEpoch(Epoch(1));
-        assert_eq!(connect(LearnerType::Participant), decided);
+        assert_eq!(core.get_epoch_to_propose(sid, Epoch(0), Nothing), Ok(decided));
+        assert!(core.needs_snapshot(sid));
+        let zxid = core.new_leader_zxid();
+        let acked = [ME, sid].map(|it| core.wait_for_new_leader_ack(it, zxid, Nothing).unwrap());
+        assert_eq!(acked, [false, true]);
+        assert!(!core.needs_snapshot(sid));
+    }
+
+    #[test]
+    fn an_observer_with_the_id_of_an_active_voter_does_not_count() {
+        let (mut core, sid) = (negotiation(), ServerId(1));
+        core.get_epoch_to_propose(ME, Epoch(5), Nothing).unwrap();
+        core.learner(sid, LearnerType::Observer, Zxid(0));
+        assert_eq!(core.get_epoch_to_propose(sid, Epoch(5), Nothing), Ok(EpochProgress::Waiting));
+        assert!(!core.needs_snapshot(sid));
     }
 
     #[test]

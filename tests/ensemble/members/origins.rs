@@ -486,6 +486,35 @@ fn an_observer_joins_newer_members_whose_quorum_it_completes() {
     }
 }
 
+/// The files are those of a crash just after the proposal, which an observer never gets.
+#[test]
+fn an_observer_completes_the_pending_change_that_promotes_it() {
+    for (voter, observer) in [(Z, Z), (Z, J), (J, Z)] {
+        let setup = setup(&[voter; 2]).observers(&[observer]);
+        if !setup.is_possible() {
+            continue;
+        }
+        let mut cluster = Cluster::prepare(&setup);
+        (1..=3).for_each(|id| cluster.spawn(id));
+        cluster.await_serving(&[1, 2, 3]);
+        write(&cluster, 3, "/kept");
+        cluster.await_same_logs(&[1, 2, 3]);
+        cluster.stop_all();
+        let proposed = voters(&cluster, &[2, 3]).replace(',', "\n");
+        let next = format!("{proposed}\nversion={:x}", cluster.node(2).restored().zxid.next());
+        for id in [1, 2] {
+            fs::write(with_suffix(&cluster.node(id).conf_path(), ".dynamic.next"), &next).unwrap();
+        }
+        let before = cluster.node(2).log().len();
+        (1..=3).for_each(|id| cluster.spawn(id));
+        await_members(&cluster, &[2, 3], &[2, 3]);
+        cluster.await_serving(&[2, 3]);
+        assert!(has(&cluster, 3, "/kept"));
+        let log = cluster.node(2).log().split_off(before);
+        assert!(voter == J || log.contains("Sending snapshot"), "{log}");
+    }
+}
+
 #[test]
 fn members_that_nobody_vouches_for_are_refused_with_advice() {
     let mut cluster = with_newer_members(Z, "200000007");
