@@ -97,8 +97,9 @@ impl Start {
                 "{fault}. This server does not count {UNTIL}, which repairs its files. If the others cannot \
                  elect one, run `zabkeeper doctor` on all members"
             ),
-            Files::Short | Files::Damaged => {
-                log::warn!("{fault}. This server does not count {UNTIL}")
+            Files::Damaged => log::warn!("{fault}. This server does not count {UNTIL}"),
+            Files::Short => {
+                log::warn!("{fault}. This server counts only when all voters have voted, {UNTIL}")
             }
             Files::Unlogged => log::warn!("{fault}. This server counts as empty {UNTIL}"),
             Files::Whole => files.mark_complete().map_err(io::Error::other)?,

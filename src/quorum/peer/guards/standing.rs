@@ -67,7 +67,8 @@ impl QuorumPeer {
         }
         log::error!(
             "currentEpoch is {current}, but the ensemble has only reached the epoch {leaders_epoch}, and the \
-             data end with {last_logged}. This server does not count until it has synchronised with a leader"
+             data end with {last_logged}. This server counts only when all voters have voted, until it has \
+             synchronised with a leader"
         );
         self.epochs().fall_back_to(last_logged);
         self.note(Event::EarlierLeader);

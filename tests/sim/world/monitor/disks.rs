@@ -104,7 +104,9 @@ impl Disks {
             }
         } else if line.starts_with("Snapshot loaded") {
             tally::checked(NO_FALSE_LOSS);
-        } else if line.contains("This server does not count until") {
+        } else if line.contains("This server does not count")
+            || line.contains("This server counts only")
+        {
             return Err((NO_FALSE_LOSS, line.to_owned()));
         } else if line.contains("This server counts as empty") {
             let Durable { current_epoch, newest_snapshot, .. } = self.of(sid);
