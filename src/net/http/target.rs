@@ -1,5 +1,7 @@
 //! The target of a request: a path, normalised as Jetty does it, and the parameters.
 
+use percent_encoding::percent_decode_str;
+
 /// A path and its parameters, decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Target {
@@ -44,8 +46,8 @@ fn normalize(path: &str) -> Option<String> {
     let has_wrong_escape = encoded
         .split('%')
         .skip(1)
-        .any(|tail| tail.as_bytes().get(..2).and_then(hexadecimal).is_none());
-    let path = decode(&encoded, false);
+        .any(|tail| tail.bytes().take(2).filter(u8::is_ascii_hexdigit).count() < 2);
+    let path = decode(&encoded);
     if has_wrong_escape || path.contains('\0') {
         return None;
     }
@@ -71,38 +73,17 @@ fn normalize(path: &str) -> Option<String> {
 }
 
 fn parameters(query: &str) -> Vec<(String, String)> {
+    let query = query.replace('+', " ");
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     pairs
         .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
-        .map(|(name, value)| (decode(name, true), decode(value, true)))
+        .map(|(name, value)| (decode(name), decode(value)))
         .collect()
 }
 
-/// Decodes `%2F`, and `+` in a query. Wrong escapes stay as they are. Bytes that are no UTF-8 count as
-/// Latin-1.
-fn decode(text: &str, is_query: bool) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&first, tail)) = rest.split_first() {
-        rest = tail;
-        let escaped = (first == b'%').then(|| tail.split_at_checked(2)).flatten();
-        let escaped = escaped.and_then(|(digits, tail)| Some((hexadecimal(digits)?, tail)));
-        match escaped {
-            Some((byte, tail)) => {
-                bytes.push(byte);
-                rest = tail;
-            }
-            None if first == b'+' && is_query => bytes.push(b' '),
-            None => bytes.push(first),
-        }
-    }
-    text_of(bytes)
-}
-
-fn hexadecimal(digits: &[u8]) -> Option<u8> {
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let [high, low] = digits else { return None };
-    u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()
+/// Wrong escapes stay as they are. Bytes that are no UTF-8 count as Latin-1.
+fn decode(text: &str) -> String {
+    text_of(percent_decode_str(text).collect())
 }
 
 /// Bytes as UTF-8, or else as Latin-1.
