@@ -118,7 +118,13 @@ fn crls_are_fetched_from_wherever_java_gets_them() {
         "http.nonProxyHosts=direct.*",
         &format!("jdk.net.hosts.file={}", hosts.display()),
     ];
+    std::fs::write(hosts.with_file_name("a list"), ca.certificates.crl()).unwrap();
+    let file = hosts.with_file_name("a%20list").display().to_string();
     let clients = [
+        ("file", format!("file://{file}"), true),
+        ("short", format!("file:{file}"), true),
+        ("localhost", format!("FILE://localhost{file}"), true),
+        ("missing", format!("file://{file}s"), false),
         ("chunks", format!("http://{web}/a/list"), true),
         ("relative", format!("http://{web}/a/relative"), true),
         ("dots", format!("http://{web}/b/dots"), true),

@@ -216,7 +216,7 @@ tls_options! {
     /// that zone can choose
     allow_reverse_dns_lookup: Option<bool> = None => "allowReverseDnsLookup",
         shown "client: false, quorum: true";
-    /// refuse certificates that their CRL lists, or whose CRL cannot be fetched over HTTP
+    /// refuse certificates that their CRL lists, or whose CRL cannot be fetched
     crl: bool = false => "crl", shown "false";
     /// as crl, but ask the certificate's OCSP responder first
     ocsp: bool = false => "ocsp", shown "false";

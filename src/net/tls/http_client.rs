@@ -18,7 +18,7 @@ use crate::network::wire::Wire;
 /// For connecting, and again for the whole answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest lists of public CAs have some megabytes.
-const ANSWER_BYTES_MAX: u64 = 16 << 20;
+pub(super) const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// The JDK's `http.maxRedirects`.
 const REQUESTS_MAX: usize = 20;
 

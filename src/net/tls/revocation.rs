@@ -19,7 +19,7 @@ use openssl::x509::{X509, X509KeyUsage, X509Ref};
 use super::crl::CLOCK_SKEW_SECS;
 use super::library;
 use super::refusal::{Refusal, reason};
-use super::revocation_cache::{RevocationCache, RevocationSource, RevocationStatus};
+use super::revocation_cache::{RevocationCache, RevocationSource, RevocationStatus, local_file};
 use crate::config::TlsSettings;
 use crate::logger::client_lines::Shown;
 use crate::threads::sync::stop_signal::StopSignal;
@@ -176,7 +176,7 @@ fn ocsp_source(certificate: &X509, issuer: &X509) -> Result<RevocationSource, Re
 fn responder(certificate: &X509Ref) -> Result<String, String> {
     let urls = certificate.ocsp_responders().into_iter().flatten();
     let urls = urls.map(|url| String::from_utf8_lossy(url.as_ref()).into_owned());
-    Ok(over_http("OCSP responder", urls.collect())?.swap_remove(0))
+    Ok(usable("OCSP responder", urls.collect(), is_http)?.swap_remove(0))
 }
 
 /// The places of the CRL that a certificate would be on.
@@ -184,16 +184,28 @@ fn crl_sources(certificate: &X509Ref) -> Result<Vec<RevocationSource>, String> {
     let points = certificate.crl_distribution_points();
     let names = points.iter().flatten().filter_map(|point| point.distpoint()?.fullname());
     let urls = names.flatten().filter_map(|name| name.uri().map(str::to_owned));
-    let urls = over_http("CRL", urls.collect())?;
+    let urls = usable("CRL", urls.collect(), |url| is_http(url) || local_file(url).is_some())?;
     Ok(urls.into_iter().map(|url| RevocationSource { url, request: None }).collect())
 }
 
+fn is_http(url: &str) -> bool {
+    url.get(..7).is_some_and(|scheme| scheme.eq_ignore_ascii_case("http://"))
+}
+
 /// At least one.
-fn over_http(what: &str, urls: Vec<String>) -> Result<Vec<String>, String> {
-    let is_http = |url: &String| url.get(..7).is_some_and(|s| s.eq_ignore_ascii_case("http://"));
+fn usable(
+    what: &str,
+    mut urls: Vec<String>,
+    is_usable: fn(&str) -> bool,
+) -> Result<Vec<String>, String> {
     match urls.first() {
         None => Err(format!("it names no {what}")),
-        Some(_) if urls.iter().any(is_http) => Ok(urls.into_iter().filter(is_http).collect()),
-        Some(url) => Err(format!("its {what} has no address with http://: {}", Shown(url))),
+        Some(url) if !urls.iter().any(|url| is_usable(url)) => {
+            Err(format!("its {what} has no address with http://: {}", Shown(url)))
+        }
+        Some(_) => {
+            urls.retain(|url| is_usable(url));
+            Ok(urls)
+        }
     }
 }

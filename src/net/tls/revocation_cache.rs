@@ -1,4 +1,4 @@
-//! Fetches CRLs and answers of OCSP responders over HTTP, and keeps them.
+//! Fetches CRLs and answers of OCSP responders, and keeps them.
 //!
 //! A CRL is kept up to date, and serves until its `nextUpdate` if its server is away. An answer of
 //! OCSP serves for half a minute. So in both cases a revocation counts within half a minute. The
@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::net::Shutdown;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
@@ -14,6 +15,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use log::{info, warn};
 use openssl::nid::Nid;
 use openssl::ocsp::{OcspBasicResponse, OcspResponse};
+use percent_encoding::percent_decode_str;
 
 use super::crl::Crl;
 use super::der::{DerReader, OCTET_STRING, SEQUENCE, context};
@@ -22,6 +24,7 @@ use super::peer_certificate::{Extension, elements};
 use super::{library, path_rules};
 use crate::config::HttpProxy;
 use crate::network::wire::{Wire, release_handshake_permit};
+use crate::text::text_file;
 use crate::threads::sync::stop_signal::StopSignal;
 use crate::threads::sync::{Condvar, Mutex, Rank};
 use crate::threads::thread::{self, OwnedThread};
@@ -61,6 +64,13 @@ impl RevocationSource {
     fn server(&self) -> (bool, Option<&str>) {
         (self.request.is_some(), self.url.split('/').nth(2))
     }
+}
+
+/// The path in a `file:` URL of this host. Windows' CAs also name files of other hosts.
+pub(super) fn local_file(url: &str) -> Option<PathBuf> {
+    let (_, rest) = url.split_once(':').filter(|(it, _)| it.eq_ignore_ascii_case("file"))?;
+    let path = rest.strip_prefix("//localhost").or(rest.strip_prefix("//")).unwrap_or(rest);
+    path.starts_with('/').then(|| percent_decode_str(path).decode_utf8_lossy().into_owned().into())
 }
 
 /// What a source has said.
@@ -188,6 +198,10 @@ impl Shared {
         source: &RevocationSource,
         modified: Option<&str>,
     ) -> Result<Option<Fetched>, String> {
+        if let Some(path) = local_file(&source.url) {
+            let content = text_file::read_bytes(&path, http_client::ANSWER_BYTES_MAX);
+            return Fetched::crl(&content.map_err(|it| it.cause.to_string())?, None).map(Some);
+        }
         let register = |wire: &Wire| {
             let mut state = self.state.lock();
             state.connections.insert(source.clone(), wire.clone());
