@@ -90,7 +90,10 @@ impl ReadTurns {
         });
         let has_bytes = has_turn && read_now();
         if has_turn && !has_bytes {
-            end_reads();
+            READER.with_borrow_mut(|reader| {
+                reader.end_turn();
+                reader.has_waited_long = false;
+            });
         }
         has_bytes
     }
