@@ -92,15 +92,16 @@ impl Start {
     pub fn load_epochs(&self, files: &FileTxnSnapLog, last_logged: Zxid) -> io::Result<EpochFiles> {
         let (dir, fault) = (files.snap_dir(), self.fault.as_deref().unwrap_or_default());
         const UNTIL: &str = "until it has synchronised with a leader";
+        let counts = match self.standing.files {
+            Files::Short => "counts only when all voters have voted,",
+            _ => "does not count",
+        };
         match self.standing.files {
             _ if self.is_untrusted => log::error!(
-                "{fault}. This server does not count {UNTIL}, which repairs its files. If the others cannot \
+                "{fault}. This server {counts} {UNTIL}, which repairs its files. If the others cannot \
                  elect one, run `zabkeeper doctor` on all members"
             ),
-            Files::Damaged => log::warn!("{fault}. This server does not count {UNTIL}"),
-            Files::Short => {
-                log::warn!("{fault}. This server counts only when all voters have voted, {UNTIL}")
-            }
+            Files::Short | Files::Damaged => log::warn!("{fault}. This server {counts} {UNTIL}"),
             Files::Unlogged => log::warn!("{fault}. This server counts as empty {UNTIL}"),
             Files::Whole => files.mark_complete().map_err(io::Error::other)?,
         }
