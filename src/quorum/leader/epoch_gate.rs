@@ -299,14 +299,21 @@ impl EpochMaster for EpochGate {
         Ok(())
     }
 
-    fn needs_snapshot(&self, sid: ServerId) -> bool {
-        self.state.lock().core.needs_snapshot(sid)
+    fn wait_for_committed_history(&self, observer: ServerId) -> Result<bool, LearnerError> {
+        let (deadline, oracle) = (self.deadline(), self.peer.oracle().says());
+        let mut state = self.state.lock();
+        while state.core.needs_snapshot(observer) && !state.core.has_active_quorum(oracle) {
+            self.wait(&mut state, deadline, "NEWLEADER to be acked by quorum")?;
+        }
+        Ok(state.core.needs_snapshot(observer))
     }
 
     fn wait_for_new_leader_ack(&self, sid: ServerId, zxid: Zxid) -> Result<(), LearnerError> {
         let (deadline, oracle) = (self.deadline(), self.peer.oracle().says());
         let mut state = self.state.lock();
-        if state.core.wait_for_new_leader_ack(sid, zxid, oracle)? {
+        if state.core.wait_for_new_leader_ack(sid, zxid, oracle)?
+            || state.core.has_active_quorum(oracle)
+        {
             self.has_changed.notify_all();
         }
         while !state.core.has_quorum_formed() {

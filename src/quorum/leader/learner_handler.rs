@@ -144,13 +144,11 @@ impl LearnerHandler {
         self.wire.set_read_timeout(Some(timeout))?;
         // A snapshot may take long, but the learner must accept each piece in time.
         self.wire.set_write_timeout(Some(timeout))?;
-        let needs_snapshot =
-            || !self.link.is_participant() && self.master.epochs().needs_snapshot(learner.sid);
-        if needs_snapshot() {
-            self.master.source().require_snapshot(learner.sid);
-        }
-        let (kind, slot) = sync_follower(&*self.master, &self.link, peer_last, &mut writer)?;
-        if kind != SyncType::Snap && needs_snapshot() {
+        let needs_snapshot = !self.link.is_participant()
+            && self.master.epochs().wait_for_committed_history(learner.sid)?;
+        let (kind, slot) =
+            sync_follower(&*self.master, &self.link, peer_last, needs_snapshot, &mut writer)?;
+        if needs_snapshot && kind != SyncType::Snap {
             let why = "The promoted observer is ahead of the leader, and cannot get a snapshot";
             return Err(LearnerError::Protocol(why.to_owned()));
         }

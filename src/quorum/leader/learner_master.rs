@@ -132,9 +132,10 @@ pub(crate) trait EpochMaster {
     /// Waits until a quorum has promised the epoch.
     fn wait_for_epoch_ack(&self, sid: ServerId, summary: StateSummary) -> Result<(), LearnerError>;
 
-    /// Whether the learner's acknowledgement of NEWLEADER is worth something only after a snapshot.
-    fn needs_snapshot(&self, _sid: ServerId) -> bool {
-        false
+    /// Returns whether this observer must get a snapshot, because the epoch still needs its acknowledgement of
+    /// NEWLEADER. If so, waits until the history is committed.
+    fn wait_for_committed_history(&self, _observer: ServerId) -> Result<bool, LearnerError> {
+        Ok(false)
     }
 
     /// Waits until a quorum has the history.

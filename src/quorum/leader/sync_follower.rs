@@ -35,9 +35,11 @@ pub(super) fn sync_follower(
     master: &dyn SyncMaster,
     link: &Arc<LearnerLink>,
     peer: Zxid,
+    needs_snapshot: bool,
     writer: &mut Writer,
 ) -> Result<(SyncType, SyncSlot), LearnerError> {
-    let is_essential = link.is_participant();
+    // The quorum waits for an observer that needs a snapshot.
+    let is_essential = link.is_participant() || needs_snapshot;
     let begin_diff = || -> Result<SyncSlot, LearnerError> {
         let slot = master.source().diff_throttler.begin_sync(is_essential)?;
         let metrics = master.source().peer.metrics();
@@ -45,7 +47,8 @@ pub(super) fn sync_follower(
         metrics.diff_count.increment();
         Ok(slot)
     };
-    let options = master.source().take_options(link.sid());
+    let mut options = master.source().take_options(link.sid());
+    options.force_snapshot |= needs_snapshot;
     master.admit(link)?;
     match master.forwarding().begin_sync(link, peer, options, || master.source().tree_digest()) {
         SyncBegin::Packets(start, txns) => {
@@ -61,12 +64,12 @@ pub(super) fn sync_follower(
             }
             drop(slot);
             let walk = master.forwarding().begin_snapshot(link);
-            let slot = write_snapshot(master, link, peer, walk, writer)?;
+            let slot = write_snapshot(master, is_essential, peer, walk, writer)?;
             Ok((SyncType::Snap, slot))
         }
         SyncBegin::Snapshot(walk, reason) => {
             log::debug!("A snapshot for {}: {reason:?}", link.sid());
-            let slot = write_snapshot(master, link, peer, walk, writer)?;
+            let slot = write_snapshot(master, is_essential, peer, walk, writer)?;
             Ok((SyncType::Snap, slot))
         }
     }
@@ -225,12 +228,11 @@ fn read_pass(
 /// Sends the raw stream: sessions, ACLs, nodes, `/`, and the signature.
 fn write_snapshot(
     master: &dyn SyncMaster,
-    link: &LearnerLink,
+    is_essential: bool,
     peer: Zxid,
     mut walk: SnapshotWalk,
     writer: &mut Writer,
 ) -> Result<SyncSlot, LearnerError> {
-    let is_essential = link.is_participant();
     let slot = master.source().snap_throttler.begin_sync(is_essential)?;
     let metrics = master.source().peer.metrics();
     let in_progress = master.source().snap_throttler.sync_in_progress();

@@ -53,7 +53,7 @@ impl SyncSource {
         Some(TreeDigest { zxid: now.zxid, version: now.digest_version, digest: now.digest })
     }
 
-    /// Makes the next synchronisation of this learner a snapshot.
+    /// Makes the next synchronisation of this learner a snapshot, because the last one met a hole.
     pub(crate) fn require_snapshot(&self, sid: ServerId) {
         self.snapshot_required.lock().insert(sid);
     }

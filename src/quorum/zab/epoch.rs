@@ -289,6 +289,12 @@ impl EpochNegotiation {
         !self.has_quorum_formed && self.observing.contains(&sid) && self.counts(sid)
     }
 
+    /// Whether a quorum of the active configuration has the history, so that no later leader cuts it. Only then
+    /// may an observer get that snapshot: a Java server keeps a snapshot through a TRUNC.
+    pub fn has_active_quorum(&self, oracle: OracleSays) -> bool {
+        JointQuorum::new(Arc::clone(self.quorum.committed())).has_quorum(&self.new_leader, oracle)
+    }
+
     /// An observer counts only if the pending configuration promotes it, which it may not know. With the id
     /// of an active voter it is another server than that voter.
     pub(crate) fn counts(&self, sid: ServerId) -> bool {
@@ -499,8 +505,10 @@ mod tests {
         assert_eq!(core.get_epoch_to_propose(sid, Epoch(0), Nothing), Ok(decided));
         assert!(core.needs_snapshot(sid));
         let zxid = core.new_leader_zxid();
-        let acked = [ME, sid].map(|it| core.wait_for_new_leader_ack(it, zxid, Nothing).unwrap());
-        assert_eq!(acked, [false, true]);
+        assert!(!core.has_active_quorum(Nothing));
+        assert_eq!(core.wait_for_new_leader_ack(ME, zxid, Nothing), Ok(false));
+        assert!(core.has_active_quorum(Nothing) && core.needs_snapshot(sid));
+        assert_eq!(core.wait_for_new_leader_ack(sid, zxid, Nothing), Ok(true));
         assert!(!core.needs_snapshot(sid));
     }
 

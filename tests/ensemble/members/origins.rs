@@ -511,7 +511,12 @@ fn an_observer_completes_the_pending_change_that_promotes_it() {
         cluster.await_serving(&[2, 3]);
         assert!(has(&cluster, 3, "/kept"));
         let log = cluster.node(2).log().split_off(before);
-        assert!(voter == J || log.contains("Sending snapshot"), "{log}");
+        // Server 1 has acknowledged the history before the observer gets it.
+        let sent = log.find("Sending snapshot");
+        assert!(
+            voter == J || sent > log.find("Sending DIFF") && log.contains("Sending DIFF"),
+            "{log}"
+        );
     }
 }
 
