@@ -137,8 +137,12 @@ fn crls_are_fetched_from_wherever_java_gets_them() {
     let clients = clients.map(|(name, url, is_valid)| {
         (ca.certificates.issue(name, &format!("crlDistributionPoints=URI:{url}")), is_valid)
     });
+    let both = format!("crlDistributionPoints=URI:file:{file},URI:http://{web}/foreign");
+    let both = ca.certificates.issue("both", &both);
     for &target in targets() {
         let (server, port) = ca.start(target, "ssl.crl=true", &properties);
+        // Deliberate difference: a file does not replace a server's list.
+        assert_eq!(ca.is_let_in(&port, &both), target == Target::Java, "{target}");
         for (key_store, is_valid) in &clients {
             let is_let_in = ca.is_let_in(&port, key_store);
             assert_eq!(is_let_in, *is_valid, "{target}: {key_store:?}\n{}", server.log_tail());

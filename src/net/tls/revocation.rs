@@ -184,7 +184,13 @@ fn crl_sources(certificate: &X509Ref) -> Result<Vec<RevocationSource>, String> {
     let points = certificate.crl_distribution_points();
     let names = points.iter().flatten().filter_map(|point| point.distpoint()?.fullname());
     let urls = names.flatten().filter_map(|name| name.uri().map(str::to_owned));
-    let urls = usable("CRL", urls.collect(), |url| is_http(url) || local_file(url).is_some())?;
+    let urls = Vec::from_iter(urls);
+    // A file arrives first, and may be an older copy of a server's list.
+    let is_usable = match urls.iter().any(|url| is_http(url)) {
+        true => is_http,
+        false => |url: &str| local_file(url).is_some(),
+    };
+    let urls = usable("CRL", urls, is_usable)?;
     Ok(urls.into_iter().map(|url| RevocationSource { url, request: None }).collect())
 }
 

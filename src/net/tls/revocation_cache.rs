@@ -70,7 +70,8 @@ impl RevocationSource {
 pub(super) fn local_file(url: &str) -> Option<PathBuf> {
     let (_, rest) = url.split_once(':').filter(|(it, _)| it.eq_ignore_ascii_case("file"))?;
     let path = rest.strip_prefix("//localhost").or(rest.strip_prefix("//")).unwrap_or(rest);
-    path.starts_with('/').then(|| percent_decode_str(path).decode_utf8_lossy().into_owned().into())
+    (path.starts_with('/') && !path.starts_with("//"))
+        .then(|| percent_decode_str(path).decode_utf8_lossy().into_owned().into())
 }
 
 /// What a source has said.
@@ -200,7 +201,10 @@ impl Shared {
     ) -> Result<Option<Fetched>, String> {
         if let Some(path) = local_file(&source.url) {
             let content = text_file::read_bytes(&path, http_client::ANSWER_BYTES_MAX);
-            return Fetched::crl(&content.map_err(|it| it.cause.to_string())?, None).map(Some);
+            let content = content.map_err(|it| it.cause.to_string())?;
+            let digest = format!("{:x?}", openssl::sha::sha256(&content));
+            let is_new = modified != Some(&digest);
+            return is_new.then(|| Fetched::crl(&content, Some(digest))).transpose();
         }
         let register = |wire: &Wire| {
             let mut state = self.state.lock();
@@ -222,7 +226,7 @@ impl Shared {
 struct Fetched {
     status: Arc<RevocationStatus>,
     expires: WallMs,
-    /// The text of the server about its age.
+    /// The text of the server about its age, or the digest of a file.
     modified: Option<String>,
 }
 
