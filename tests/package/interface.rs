@@ -318,6 +318,7 @@ fn functions() {
     let _: fn(Endpoint, &ConnectRequest, Duration) -> Result<ZooKeeper, ClientError> =
         ZooKeeper::connect_with;
     let _: fn(&ZooKeeper) -> SessionId = ZooKeeper::session_id;
+    let _: fn(&ZooKeeper) -> Duration = ZooKeeper::session_timeout;
     let _: fn(&ZooKeeper) -> SessionCredentials = ZooKeeper::credentials;
     let _: fn(&ZooKeeper) -> Zxid = ZooKeeper::last_zxid;
     let _: fn(&mut ZooKeeper) -> &mut RawConnection = ZooKeeper::raw;
