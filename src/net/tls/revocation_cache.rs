@@ -9,7 +9,7 @@ use std::net::Shutdown;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{fmt, io};
+use std::{fmt, fs, io};
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use log::{info, warn};
@@ -200,6 +200,10 @@ impl Shared {
         modified: Option<&str>,
     ) -> Result<Option<Fetched>, String> {
         if let Some(path) = local_file(&source.url) {
+            // A pipe or a device could hold this thread, and with it the end of the server.
+            if fs::metadata(&path).is_ok_and(|it| !it.is_file()) {
+                return Err("it is no regular file".to_owned());
+            }
             let content = text_file::read_bytes(&path, http_client::ANSWER_BYTES_MAX);
             let content = content.map_err(|it| it.cause.to_string())?;
             let digest = format!("{:x?}", openssl::sha::sha256(&content));
@@ -418,7 +422,11 @@ impl State {
             Ok(fetched) => {
                 (entry.problem, entry.fetched) = (None, fetched.or(entry.fetched.take()))
             }
-            Err(problem) => entry.problem = Some(problem),
+            Err(problem) => {
+                entry.problem = Some(problem);
+                // As in Java. Somebody has changed the file, perhaps to revoke a certificate.
+                entry.fetched.take_if(|_| local_file(&source.url).is_some());
+            }
         }
     }
 }
@@ -467,6 +475,42 @@ mod tests {
         assert!(is_there(&state));
         assert!(matches!(state.next(now + FORGET, WallMs(i64::MAX)), FetcherTask::Nothing));
         assert!(state.entries.is_empty());
+    }
+
+    #[test]
+    fn a_file_counts_only_as_it_is_now() {
+        library::init();
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("list");
+        let sources = [crl_at(&format!("file:{}", path.display()))];
+        let state = Mutex::new(Rank::Leaf, State::default());
+        let shared = Shared { state, changed: Condvar::new(), proxy: None };
+        let (mut now, mut state) = (Instant::now(), State::default());
+        state.want(&sources, now).unwrap();
+        let mut refresh = || {
+            now += REFRESH;
+            let FetcherTask::Fetch { source, modified, .. } = state.next(now, EARLY) else {
+                panic!("the file is due")
+            };
+            state.store(&source, shared.fetch(&source, modified.as_deref()), now);
+            state.find(&sources, EARLY).unwrap().map(|(_, status)| status)
+        };
+        let list = include_bytes!("../../../tests/golden/tls/list.crl");
+        fs::write(&path, list).unwrap();
+        let first = refresh().unwrap();
+        assert!(Arc::ptr_eq(&first, &refresh().unwrap()));
+        fs::write(&path, &list[..100]).unwrap();
+        assert!(refresh().is_err(), "the new list may have more entries than the old one");
+        fs::write(&path, list).unwrap();
+        assert!(!Arc::ptr_eq(&first, &refresh().unwrap()));
+        fs::remove_file(&path).unwrap();
+        std::os::unix::fs::symlink("/dev/null", &path).unwrap();
+        assert!(refresh().is_err_and(|why| why.ends_with("it is no regular file")));
+    }
+
+    #[test]
+    fn a_file_of_another_host_is_not_local() {
+        assert_eq!(["file://host/list", "file:////host/list"].map(local_file), [None, None]);
     }
 
     #[test]
