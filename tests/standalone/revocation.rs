@@ -131,18 +131,25 @@ fn crls_are_fetched_from_wherever_java_gets_them() {
         ("host", format!("http://{web}/host"), true),
         ("foreign", format!("http://{web}/foreign"), false),
         ("second", format!("http://{web}/foreign,URI:http://{web}/a/list"), true),
+        ("error", format!("http://{web}/missing,URI:http://{web}/a/list"), true),
         ("proxy", behind_proxy, true),
         ("exception", format!("http://direct.test:{}/a/list", web.port()), true),
     ];
     let clients = clients.map(|(name, url, is_valid)| {
         (ca.certificates.issue(name, &format!("crlDistributionPoints=URI:{url}")), is_valid)
     });
-    let both = format!("crlDistributionPoints=URI:file:{file},URI:http://{web}/foreign");
-    let both = ca.certificates.issue("both", &both);
+    let beside_a_file =
+        [("http", format!("http://{web}/foreign")), ("https", format!("https://{web}/"))];
+    let beside_a_file = beside_a_file.map(|(name, url)| {
+        ca.certificates.issue(name, &format!("crlDistributionPoints=URI:file:{file},URI:{url}"))
+    });
     for &target in targets() {
         let (server, port) = ca.start(target, "ssl.crl=true", &properties);
         // Deliberate difference: a file does not replace a server's list.
-        assert_eq!(ca.is_let_in(&port, &both), target == Target::Java, "{target}");
+        for key_store in &beside_a_file {
+            let is_let_in = ca.is_let_in(&port, key_store);
+            assert_eq!(is_let_in, target == Target::Java, "{target}: {key_store:?}");
+        }
         for (key_store, is_valid) in &clients {
             let is_let_in = ca.is_let_in(&port, key_store);
             assert_eq!(is_let_in, *is_valid, "{target}: {key_store:?}\n{}", server.log_tail());

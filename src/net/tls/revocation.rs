@@ -186,10 +186,8 @@ fn crl_sources(certificate: &X509Ref) -> Result<Vec<RevocationSource>, String> {
     let urls = names.flatten().filter_map(|name| name.uri().map(str::to_owned));
     let urls = Vec::from_iter(urls);
     // A file arrives first, and may be an older copy of a server's list.
-    let is_usable = match urls.iter().any(|url| is_http(url)) {
-        true => is_http,
-        false => |url: &str| local_file(url).is_some(),
-    };
+    let is_file = |url: &str| local_file(url).is_some();
+    let is_usable = if urls.iter().all(|url| is_file(url)) { is_file } else { is_http };
     let urls = usable("CRL", urls, is_usable)?;
     Ok(urls.into_iter().map(|url| RevocationSource { url, request: None }).collect())
 }
