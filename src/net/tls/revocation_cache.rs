@@ -358,18 +358,26 @@ impl State {
         now: WallMs,
     ) -> Option<Result<(usize, Arc<RevocationStatus>), String>> {
         let mut problems = Vec::new();
+        let mut old_copy = None;
         for (index, source) in sources.iter().enumerate() {
             let Some(entry) = self.entries.get(source) else { continue };
             match (&entry.fetched, &entry.problem) {
-                (Some(found), _) if found.expires > now => {
+                (Some(found), None) if found.expires > now => {
                     return Some(Ok((index, Arc::clone(&found.status))));
+                }
+                // A server that still answers may have a newer list.
+                (Some(found), Some(_)) if found.expires > now => {
+                    old_copy.get_or_insert((index, Arc::clone(&found.status)));
                 }
                 (_, Some(problem)) => problems.push(format!("{}: {problem}", source.url)),
                 (Some(_), None) => problems.push(format!("{}: it has expired", source.url)),
+                // Files count in their order, as in Java. Only a server may be slow.
+                (None, None) if local_file(&source.url).is_some() => return None,
                 (None, None) => {}
             }
         }
-        (problems.len() == sources.len()).then(|| Err(problems.join(", ")))
+        let has_failed = problems.len() == sources.len();
+        old_copy.map(Ok).or_else(|| has_failed.then(|| Err(problems.join(", "))))
     }
 
     /// The next task of a thread. Forgets what nobody needs any more.
@@ -506,6 +514,22 @@ mod tests {
         fs::remove_file(&path).unwrap();
         std::os::unix::fs::symlink("/dev/null", &path).unwrap();
         assert!(refresh().is_err_and(|why| why.ends_with("it is no regular file")));
+    }
+
+    #[test]
+    fn a_list_that_may_be_older_does_not_go_first() {
+        let chosen = |urls: [&str; 2], results: Vec<(usize, _)>| {
+            let (sources, now, mut state) = (urls.map(crl_at), Instant::now(), State::default());
+            state.want(&sources, now).unwrap();
+            for (index, result) in results {
+                state.store(&sources[index], result, now);
+            }
+            state.find(&sources, EARLY).map(|found| found.unwrap().0)
+        };
+        let results = vec![(0, crl()), (0, Err("away".to_owned())), (1, crl())];
+        let second_server = chosen(["http://a/", "http://b/"], results);
+        let second_file = chosen(["file:/a", "file:/b"], vec![(1, crl())]);
+        assert_eq!([second_server, second_file], [Some(1), None]);
     }
 
     #[test]
