@@ -11,11 +11,11 @@ use crate::support::TIMEOUT;
 use crate::support::peer::create;
 use crate::support::server::{Setup, Target, TestServer};
 
-/// The cost of `connections` that write 1 MB per request, `times` in all, without waiting for
+/// The cost of `connections` that write `bytes` per request, `times` in all, without waiting for
 /// answers.
-fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) -> AttackCost {
+fn flood(connections: usize, times: usize, bytes: usize, xid: fn(usize) -> i32) -> AttackCost {
     let mut server = TestServer::start(Target::Zabkeeper, &Setup::default());
-    let data = Some(vec![7; 1_000_000].into());
+    let data = Some(vec![7; bytes].into());
     let body = SetDataRequest { path: "/big".into(), data, version: -1 }.to_bytes();
     let mut clients: Vec<RawConnection> = (0..connections)
         .map(|_| {
@@ -49,15 +49,17 @@ fn flood(connections: usize, times: usize, xid: impl Fn(usize) -> i32 + Sync) ->
 /// Java counts only requests with a positive xid.
 #[test]
 fn requests_without_a_number_do_not_fill_the_memory() {
-    flood(1, 300, |_| 0).assert_memory_within(100 * MIB);
+    flood(1, 300, 1_000_000, |_| 0).assert_memory_within(100 * MIB);
 }
 
 #[test]
 fn large_requests_of_one_client_do_not_fill_the_memory() {
-    flood(1, 300, |n| n as i32 + 1).assert_memory_within(100 * MIB);
+    flood(1, 300, 1_000_000, |n| n as i32 + 1).assert_memory_within(100 * MIB);
 }
 
+/// Each connection also has a request that waits outside of the chain. With requests of 1 MB, those would
+/// bring a healthy server close to the bound.
 #[test]
 fn large_requests_of_many_connections_are_bounded_in_total() {
-    flood(40, 600, |n| n as i32 + 1).assert_memory_within(250 * MIB);
+    flood(40, 2400, 250_000, |n| n as i32 + 1).assert_memory_within(250 * MIB);
 }
