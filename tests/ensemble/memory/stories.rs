@@ -2,6 +2,7 @@
 
 use std::thread;
 
+use zabkeeper::client::RawConnection;
 use zabkeeper::proto::{Acl, CreateMode};
 
 use super::client::{Client, Failure, Request, stall};
@@ -21,6 +22,14 @@ fn reads_then_writes(reads: usize, writes: usize) -> Vec<Request> {
     [Request::get("/value-0").times(reads), Request::set("/small", 10_000).times(writes)].concat()
 }
 
+/// Lets a client for each list of requests [`stall`], all at the same time.
+fn stall_all(addr: std::net::SocketAddr, lists: &[&[Request]]) -> Vec<Option<RawConnection>> {
+    thread::scope(|scope| {
+        let each = lists.iter().map(|it| scope.spawn(move || stall(addr, 600_000, it)));
+        Vec::from_iter(each).into_iter().map(|thread| thread.join().unwrap()).collect()
+    })
+}
+
 #[test]
 fn writes_behind_reads_on_a_slow_link_do_not_fill_the_memory() {
     let Some(mut cluster) = start(&setup(1, 128), 42) else { return };
@@ -33,11 +42,9 @@ fn clients_that_write_and_read_nothing_make_way_for_others() {
     let Some(mut cluster) = start(&setup(1, 128), 42) else { return };
     let (addr, requests) = (addr(&cluster, 1), reads_then_writes(30, 6000));
     let unfinished = [Request::set("/small", 1_000_000).unfinished()];
-    let _stalled: Vec<_> = thread::scope(|scope| {
-        let kinds = [[&requests[..]; 5].as_slice(), &[&unfinished[..]; 12]].concat();
-        let each = kinds.into_iter().map(|it| scope.spawn(move || stall(addr, 600_000, it)));
-        Vec::from_iter(each).into_iter().map(|thread| thread.join().unwrap()).collect()
-    });
+    let _writers = stall_all(addr, &[&requests[..]; 5]);
+    // The writers leave some memory free. These requests need more than clients may have in all, so some must wait.
+    let _unfinished = stall_all(addr, &[&unfinished[..]; 40]);
     check(&mut cluster, vec![(addr, Client::new(Request::set("/value-1", 900_000).times(3))); 20]);
     cluster.node(1).await_log("makes no progress while others wait for memory");
 }
@@ -51,11 +58,8 @@ fn clients_without_a_login_get_almost_no_memory() {
     let addr = addr(&cluster, 1);
     let logins = Request::from(Request::joined(&Request::auth().times(10_000))).times(400);
     let unfinished = [Request::set("/small", 1_000_000).unfinished()];
-    let _stalled: Vec<_> = thread::scope(|scope| {
-        let kinds = [[&logins[..]; 3].as_slice(), &[&unfinished[..]; 150]].concat();
-        let each = kinds.into_iter().map(|it| scope.spawn(move || stall(addr, 600_000, it)));
-        Vec::from_iter(each).into_iter().map(|thread| thread.join().unwrap()).collect()
-    });
+    let _stalled =
+        stall_all(addr, &[[&logins[..]; 3].as_slice(), &[&unfinished[..]; 150]].concat());
     cluster.assert_within_memory();
     let mut session = cluster.node(1).session();
     session.auth("digest", b"user:password").unwrap();
