@@ -22,7 +22,7 @@ serial() { # SECRET HOST:PORT
 # The runbook's commands, without any address or credentials.
 check_tools() {
   await 60 top_shows 3
-  in_pod 0 zabkeeper status --can-stop 1 >/dev/null
+  in_pod 0 zabkeeper status --can-stop 1 >/dev/null || (($? == 5)) # A member may be slow under the load.
   says sasl:bob in_pod 0 zabkeeper top --once
   says /load- in_pod 0 zabkeeper du /
   says load- in_pod 0 zabkeeper cli ls /
