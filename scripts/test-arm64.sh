@@ -54,9 +54,14 @@ chmod +x "$work/debian"
 qemu-aarch64 "$work/debian" version | grep -F zabkeeper-
 
 echo "== the formats"
-with_progress "building or testing" cargo test --locked --quiet --target aarch64-unknown-linux-gnu \
-  --package zabkeeper-base --package zabkeeper-net --package zabkeeper-store \
-  --lib -- jute:: proto:: digest persistence::{log_records,mapped_file,real_disk,snap_stream,sync_mark,tree_snapshot}::
+for name in jute:: proto:: digest {log_records,mapped_file,real_disk,snap_stream,sync_mark,tree_snapshot}::; do
+  with_progress "building or testing" cargo test --locked --quiet --target aarch64-unknown-linux-gnu \
+    --package zabkeeper-base --package zabkeeper-net --package zabkeeper-store --lib -- "$name" | tee "$work/tests"
+  if ! grep -q '^test result: ok\. [1-9]' "$work/tests"; then
+    echo "failed: no test has $name in its name"
+    exit 1
+  fi
+done
 
 echo "== an ensemble of both processors"
 # The script chooses the processor of each node, so that the next start may choose the other one.
