@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::memory_group::MIB;
-use crate::support::server::{java_command, java_home, targets};
+use crate::support::server::{Target, java_command, java_home, target_under_limit, targets};
 use crate::support::slow_link::SlowLink;
 use crate::{kazoo, run};
 
@@ -29,8 +29,8 @@ fn python() -> Option<Command> {
     Some(python)
 }
 
-fn check(client: fn() -> Option<Command>, story: &str, megabits: u64) {
-    for &target in targets() {
+fn check(servers: &[Target], client: fn() -> Option<Command>, story: &str, megabits: u64) {
+    for &target in servers {
         let setup = ClusterSetup::new(&[target]).memory(256 * MIB);
         let Some(mut client) = client().filter(|_| setup.is_possible()) else { return };
         let mut cluster = Cluster::start(&setup);
@@ -46,39 +46,39 @@ fn check(client: fn() -> Option<Command>, story: &str, megabits: u64) {
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn writes_of_eight_java_clients_behind_their_reads_do_not_fill_the_memory() {
-    check(java, "pipelines", 100);
+    check(&[target_under_limit()], java, "pipelines", 100);
 }
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn writes_of_eight_kazoo_clients_behind_their_reads_do_not_fill_the_memory() {
-    check(python, "pipelines", 100);
+    check(&[target_under_limit()], python, "pipelines", 100);
 }
 
 #[test]
 fn a_large_pipeline_of_kazoo_works_in_a_small_container() {
-    check(python, "alternating", 1000);
+    check(targets(), python, "alternating", 1000);
 }
 
 #[test]
 fn a_java_client_keeps_its_lock_while_it_reads_a_backlog() {
-    check(java, "reads", 16);
+    check(targets(), java, "reads", 16);
 }
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn kazoo_keeps_its_lock_while_it_reads_a_backlog() {
-    check(python, "reads", 16);
+    check(targets(), python, "reads", 16);
 }
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn a_java_client_keeps_its_lock_in_a_storm_of_events() {
-    check(java, "events", 4);
+    check(targets(), java, "events", 4);
 }
 
 #[test]
 #[ignore = "a long story: scripts/test.sh --all"]
 fn kazoo_keeps_its_lock_in_a_storm_of_events() {
-    check(python, "events", 4);
+    check(targets(), python, "events", 4);
 }

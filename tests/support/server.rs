@@ -84,6 +84,12 @@ pub fn targets() -> &'static [Target] {
     targets
 }
 
+/// The server for a story that can exhaust Java's heap. Java runs it only as a control, with
+/// `ZABKEEPER_TEST_TARGETS=java`.
+pub fn target_under_limit() -> Target {
+    if targets() == [Target::Java] { Target::Java } else { Target::Zabkeeper }
+}
+
 /// As [`targets`], for a comparison without recorded answers: with Java whenever it is there.
 /// Without it, the calling test counts as skipped.
 pub fn both_targets() -> &'static [Target] {

@@ -16,7 +16,7 @@ use zabkeeper::proto::{Acl, CreateMode};
 use self::client::{Client, Failure, Request};
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::support::memory_group::MIB;
-use crate::support::server::{Target, targets};
+use crate::support::server::target_under_limit;
 
 /// The length of the values that fill a tree.
 const VALUE_BYTES: usize = 900_000;
@@ -25,8 +25,7 @@ const CHILDREN: usize = 600;
 const NAME_BYTES: usize = 1000;
 
 fn setup(voters: usize, limit_mib: u64) -> ClusterSetup {
-    let target = if targets() == [Target::Java] { Target::Java } else { Target::Zabkeeper };
-    ClusterSetup::new(&vec![target; voters])
+    ClusterSetup::new(&vec![target_under_limit(); voters])
         .memory(limit_mib * MIB)
         .conf("maxClientCnxns=0\nsyncLimit=60")
 }
