@@ -9,8 +9,8 @@
 //! | `valid`, `invalid` | every handshake succeeds, or none |
 //! | `client`, `server` | only those in which the side that shows connects, or accepts |
 //! | `stricter:TEXT` | Java accepts it, we refuse it, and `check-config` says so |
-//! | `fetched:TEXT` | the same for a fault in what is fetched, which `check-config` cannot see |
-//! | `laxer:TEXT` | Java refuses it at least the first time, and we accept it |
+//! | `sha1:TEXT` | the same, but Java's client does not show such a certificate in TLS 1.2 |
+//! | `fetched:TEXT` | as `stricter`, for a fault in what is fetched, which `check-config` cannot see |
 //! | `tls13:TEXT` | Java takes it in both versions, we in TLS 1.3 only, and `check-config` says so |
 //! | `key:TEXT`, `trust:TEXT` | Java cannot use the key store, or the trust store, and we can |
 //! | `choice:TEXT` | Java does not always show the key that it would accept, and we do |
@@ -174,9 +174,9 @@ impl<'a> Setup<'a> {
             // Java refuses some weak algorithms in TLS 1.3 too.
             "stricter" if self.versions.contains("TLSv1.2") => "..yy nnnn .... nnnn",
             "stricter" | "fetched" => "yyyy nnnn yyyy nnnn",
+            "sha1" => "yyny nnnn yyyy nnnn",
             // A client's key of Ed448 works in TLS 1.2 too.
             "tls13" => "yyyy yy.n yy.n yy.n",
-            "laxer" => "n... yyyy .... yyyy",
             "key" => "nnnn nnnn yyyy yyyy",
             "choice" => ".... .... yyyy yyyy",
             "trust" => "nnnn yyyy nnnn yyyy",
@@ -203,7 +203,9 @@ impl<'a> Setup<'a> {
         }
         let reported = self.report();
         match kind {
-            "stricter" if !reported.contains(self.reason) => wrong("check-config does not say it"),
+            "stricter" | "sha1" if !reported.contains(self.reason) => {
+                wrong("check-config does not say it")
+            }
             "tls13" if !reported.contains("TLS 1.3") => wrong("check-config does not say it"),
             "valid" if reported.contains("refused") => wrong(&reported),
             _ => Ok(()),

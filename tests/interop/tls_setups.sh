@@ -123,8 +123,8 @@ for salt in digest max; do
   signed rsa2048 pss-$salt valid '' -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:$salt
 done
 for kind in rsa2560 rsa8192 pss ed25519 ed448; do signed $kind default valid ''; done
-signed rsa2048 sha1 'stricter:SHA-1 and SHA-224' 'signed with sha1WithRSA' -sha1
-signed ec256 sha1 'stricter:SHA-1 and SHA-224' 'signed with ecdsa-with-SHA1' -sha1
+signed rsa2048 sha1 'sha1:SHA-1 and SHA-224' 'signed with sha1WithRSA' -sha1
+signed ec256 sha1 'sha1:SHA-1 and SHA-224' 'signed with ecdsa-with-SHA1' -sha1
 signed ec256 sha224 'stricter:SHA-1 and SHA-224' 'signed with ecdsa-with-SHA224' -sha224
 signed rsa2048 pss-sha224 'stricter:SHA-1 and SHA-224' 'signed with rsassaPss' -sha224 -sigopt rsa_padding_mode:pss
 signed rsa2048 md5 invalid 'signed with md5WithRSA' -md5
@@ -290,7 +290,7 @@ pem() { # NAME VERDICT COMMAND...
 FORMS='key:Private keys in PEM'
 encrypt=(openssl pkcs8 -topk8 -in p256.key -passout "pass:$SECRET")
 password=$SECRET pem pbes1 valid "${encrypt[@]}" -v1 PBE-SHA1-3DES
-password=$SECRET pem pbes2-aes "$FORMS" "${encrypt[@]}" -v2 aes-256-cbc
+password=$SECRET pem pbes2-aes valid "${encrypt[@]}" -v2 aes-256-cbc
 password=$SECRET pem pbes2-3des "$FORMS" "${encrypt[@]}" -v2 des3
 password=$SECRET pem scrypt "$FORMS" "${encrypt[@]}" -scrypt
 password=$SECRET pem traditional "$FORMS" openssl ec -in p256.key -aes128 -passout "pass:$SECRET"
@@ -377,7 +377,7 @@ before_whole() { # NAME FIRST_CRL VERDICT [REASON]
 }
 before_whole crl-delta-then-good delta valid
 before_whole crl-delta-then-revoked delta invalid 'revoked by its issuer'
-before_whole crl-missing-then-good never-asked 'laxer:the first address of a CRL'
+before_whole crl-missing-then-good never-asked valid
 scoped() { # NAME SCOPE VERDICT [REASON]
   crl_extensions="issuingDistributionPoint=critical,@s\n[s]\n$2" crl "$1" root -crlexts e
   listed "crl-$1" root "$1" "${@:3}"
