@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use zabkeeper::os::process::Process;
 use crate::executable::write_script;
 use crate::servers::java_of_the_port;
 use crate::skip::skip;
+use crate::wait::wait_until;
 
 fn faults(line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_zabkeeper"));
@@ -127,11 +128,7 @@ fn nothing_stays_after_ctrl_c_or_a_kill() {
 
 #[track_caller]
 fn wait_for(is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(25);
-    while !is_done() {
-        assert!(Instant::now() < deadline);
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    assert!(wait_until(Duration::from_secs(25), || is_done().then_some(())).is_some());
 }
 
 /// No server can do better than these figures, however fast the machine is.

@@ -25,3 +25,5 @@ mod skip;
 mod story;
 mod story_clients;
 mod story_verdicts;
+#[path = "../support/wait.rs"]
+mod wait;

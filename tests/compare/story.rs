@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value as Json;
@@ -15,6 +15,7 @@ use zabkeeper::compare::protocol::deliberate::RULES;
 use zabkeeper::compare::story::{SHIPPED, parse};
 
 use crate::servers::{java_of_the_port, last_release};
+use crate::wait::wait_until;
 
 /// Beside the tables of files, a JVM can take over a minute to start and to join.
 const JAVA_TIMEOUT: &str = "--timeout 300";
@@ -308,9 +309,10 @@ fn ctrl_c_leaves_no_process_and_no_file() {
     assert!(processes() >= 6);
     kill_process_group(Pid::from_child(&child), Signal::INT).unwrap();
     assert_eq!(child.wait().unwrap().signal(), Some(Signal::INT.as_raw()));
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while processes() > 0 || !folder.is_clean() {
-        assert!(Instant::now() < deadline, "{} processes are left", processes());
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    let is_gone = || (processes() == 0 && folder.is_clean()).then_some(());
+    assert!(
+        wait_until(Duration::from_secs(60), is_gone).is_some(),
+        "{} processes are left",
+        processes()
+    );
 }

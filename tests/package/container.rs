@@ -4,7 +4,6 @@ use std::fs;
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use zabkeeper::client::four_letter_word;
@@ -13,6 +12,7 @@ use zabkeeper::network::reserved_port::Port;
 
 use crate::image::{Image, environment};
 use crate::tree::TIMEOUT;
+use crate::wait::wait_until;
 use crate::{output, source};
 
 /// The entry point of a stage, with these variables and its directories in `home`.
@@ -294,11 +294,11 @@ fn logins_are_demanded_beside_a_mounted_file() {
         let mut command = without_command(&home, "zabkeeper", &variables);
         command.arg(source("scripts/zkServer.sh")).arg("start-foreground");
         let mut server = Process::spawn(&mut command, None).unwrap();
-        let deadline = Instant::now() + TIMEOUT;
-        while !four_letter_word(port.addr(), "srvr", TIMEOUT).is_ok_and(|it| it.contains("Mode")) {
-            assert!(server.ended().is_none() && Instant::now() < deadline, "it does not serve");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        wait_until(TIMEOUT, || {
+            assert!(server.ended().is_none(), "it has ended");
+            four_letter_word(port.addr(), "srvr", TIMEOUT).ok().filter(|it| it.contains("Mode"))
+        })
+        .expect("it does not serve");
         let anonymous = shell("");
         assert!(anonymous.contains("Insufficient permission"), "{anonymous}");
         let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";

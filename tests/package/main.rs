@@ -29,6 +29,8 @@ mod release_build;
 mod skip;
 mod source_build;
 mod tree;
+#[path = "../support/wait.rs"]
+mod wait;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -23,6 +23,8 @@ mod shells;
 mod skip;
 mod soak;
 mod source_tree;
+#[path = "../support/wait.rs"]
+mod wait;
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -44,9 +44,12 @@ pub mod skip;
 pub mod slow_link;
 pub mod small_disk;
 pub mod tracer;
+mod wait;
 pub mod wire;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+pub use wait::wait_until;
 
 /// Longest wait for anything a healthy server does at once.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
@@ -57,21 +60,4 @@ pub const LONG_SESSION_MS: i32 = 600_000;
 /// The path of the calling test, which is the name of its thread.
 pub fn current_test() -> String {
     std::thread::current().name().expect("a test's own thread calls this").to_owned()
-}
-
-/// Polls `probe` until it answers `Some`; `None` once `limit` has passed. Asks less often the longer
-/// it takes, because a starting server that has to answer needs more time to start.
-pub fn wait_until<T>(limit: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
-    let start = Instant::now();
-    loop {
-        if let Some(value) = probe() {
-            return Some(value);
-        }
-        let waited = start.elapsed();
-        if waited >= limit {
-            return None;
-        }
-        let pause = (waited / 20).clamp(Duration::from_millis(5), Duration::from_millis(100));
-        std::thread::park_timeout(pause);
-    }
 }

@@ -3,7 +3,7 @@
 use std::io::ErrorKind::{self, ConnectionRefused, TimedOut};
 use std::io::Read;
 use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -15,6 +15,7 @@ use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use super::temporary::{SESSION_MS, TIMEOUT, Temporary};
 use super::{Cluster, WAIT};
+use crate::wait::wait_until;
 
 impl Temporary {
     fn add(&self, words: &str) -> Vec<SocketAddr> {
@@ -99,11 +100,8 @@ fn the_ports_of_a_node_that_does_not_run_refuse_unless_a_cut_hides_that() {
     }
     let crashing = temporary.line["nodes"][2]["pid"].as_i64().unwrap() as i32;
     kill_process(Pid::from_raw(crashing).unwrap(), Signal::KILL).unwrap();
-    let deadline = Instant::now() + TIMEOUT;
-    while knock(own[2]) != Some(ConnectionRefused) {
-        assert!(Instant::now() < deadline, "the port of a crashed node stays open");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until(TIMEOUT, || knock(own[2]).filter(|&it| it == ConnectionRefused))
+        .expect("the port of a crashed node stays open");
 }
 
 #[test]

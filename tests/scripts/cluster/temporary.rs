@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
@@ -15,6 +15,7 @@ use zabkeeper::config::{SystemProperties, TlsSettings};
 use zabkeeper::proto::{Acl, CreateMode, Zxid};
 
 use super::{BINARY, Cluster, WAIT, cell, expect, java, leader};
+use crate::wait::wait_until;
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) const SESSION_MS: i32 = 600_000;
@@ -82,11 +83,9 @@ impl Temporary {
 
     fn await_no_trace(&mut self) {
         self.process.wait().unwrap();
-        let deadline = Instant::now() + TIMEOUT;
-        while self.processes() + fs::read_dir(&self.home).unwrap().count() > 0 {
-            assert!(Instant::now() < deadline, "something is left in {:?}", self.home);
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let traces = || self.processes() + fs::read_dir(&self.home).unwrap().count();
+        let gone = wait_until(TIMEOUT, || (traces() == 0).then_some(()));
+        assert!(gone.is_some(), "something is left in {:?}", self.home);
     }
 }
 
