@@ -42,6 +42,8 @@ jq -r -L "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib" '
       + ({kill: "killed", term: "stopped", pause: "frozen", cut: "cut off", "cut-in": "deaf", "cut-out": "unheard",
           unplug: "unplugged", "cut-quorum-port": "without quorum port", "cut-election-port": "without election port",
           "stuck-disk": "with a stuck disk", "empty-disk": "emptied", "stale-dns": "with stale DNS",
+          "empty-log-disk": "with an emptied log disk", "removed-logs": "with logs removed",
+          "removed-snapshots": "with snapshots removed", cleanup: "with a cleanup job",
           "no-dns": "without DNS", proxy: "behind proxies"}[$kind] // $kind)
       + if $length == null or $length == "forever" or $length == "0s" then "" else " for \($length | sub("s$"; " s"))" end;
   def option_words:
