@@ -9,6 +9,9 @@
 //!
 //! When a member stops, it adds `.ZXID` to the name: the last transaction that it has served.
 //!
+//! A stop renames the mark at once, although an `rm -r` or `cp -r` right after `kill` can then fail. An older
+//! copy over the directory would overwrite zxids inside the file, and could come before a later rename.
+//!
 //! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
 //! purpose, the name changes durably.
 //!
