@@ -135,6 +135,22 @@ fn check_only_copy(text: &str, is_damaged: bool, write: fn(&mut ZooKeeper)) {
 }
 
 #[test]
+fn an_older_copy_over_the_files_of_a_stopped_member_loses_no_write() {
+    let mut cluster = start([Z; 3]).unwrap();
+    shell(&cluster.node(1).data_dir(), "cp -a version-2 ../copy");
+    cluster.node_mut(2).stop();
+    create_children(&mut cluster.node(3).session(), "/later", 10);
+    cluster.node_mut(1).stop();
+    cluster.node_mut(3).stop();
+    shell(&cluster.node(1).data_dir(), "cp -a ../copy/. version-2");
+    cluster.spawn(1);
+    cluster.spawn(2);
+    cluster.node(1).await_log("has no transaction log that reaches");
+    cluster.start_all();
+    assert_children(&cluster, "/later", 10);
+}
+
+#[test]
 fn a_damaged_standalone_server_does_not_take_a_tree_without_its_znodes() {
     let mut standalone = Cluster::start(&ClusterSetup::new(&[Z]));
     create_children(&mut standalone.node(1).session(), "/old", 5);

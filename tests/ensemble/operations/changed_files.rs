@@ -38,6 +38,7 @@ macro_rules! runbooks {
 runbooks! {
     a_slow_restore_into_a_new_installation_stands
     a_reset_right_after_the_signal_stands
+    a_reset_that_misses_the_marker_stands
     an_emptied_member_forgets_another_ensemble
     logs_that_move_to_a_new_directory_get_all_writes
     a_late_volume_keeps_its_data
@@ -170,17 +171,38 @@ fn a_slow_restore_into_a_new_installation_stands(case: Case<'_>) {
     assert_children(&cluster, "/other", 0);
 }
 
+/// The pause lets `rm` finish before a server can act on its signal.
 fn a_reset_right_after_the_signal_stands(case: Case<'_>) {
     let mut cluster = case.start();
     let nodes = || cluster.ids().map(|id| cluster.node(id));
-    let pids = Vec::from_iter(nodes().map(|node| node.pid().unwrap().to_string()));
-    let dirs = Vec::from_iter(nodes().map(|node| format!("'{}'", node.version_dir().display())));
-    let script = format!("kill {}; rm -r {}", pids.join(" "), dirs.join(" "));
-    case.operate(&cluster, || drop(on(&cluster, 1, &script)));
+    case.operate(&cluster, || {
+        nodes().for_each(|node| node.pause());
+        nodes().for_each(|node| node.terminate());
+        on_all(&cluster, "rm -r data/version-2");
+        nodes().for_each(|node| node.resume());
+    });
     await_ends(&mut cluster);
     cluster.ids().for_each(|id| assert!(!cluster.node(id).version_dir().exists()));
     start(&mut cluster);
     assert_children(&cluster, "/configs", 0);
+}
+
+/// `rm -r` misses the marker if the stop renames it after `rm` has read the directory.
+fn a_reset_that_misses_the_marker_stands(case: Case<'_>) {
+    let mut cluster = case.start();
+    case.operate(&cluster, || cluster.ids().for_each(|id| cluster.node(id).terminate()));
+    await_ends(&mut cluster);
+    on_all(&cluster, "cd data/version-2 && ls syncedTo.* && rm -r $(ls | grep -v ^syncedTo)");
+    if case.voters.len() == 3 {
+        on(&cluster, 2, "rm -r data/version-2");
+    }
+    start(&mut cluster);
+    assert_children(&cluster, "/configs", 0);
+    write(&cluster, "/later");
+    stop(&mut cluster);
+    start(&mut cluster);
+    assert_children(&cluster, "/later", ZNODES);
+    cluster.ids().for_each(|id| assert_eq!(cluster.node(id).metric("lost_writes"), None));
 }
 
 fn an_emptied_member_forgets_another_ensemble(case: Case<'_>) {
@@ -366,6 +388,17 @@ fn the_page_permits_no_stop_before_the_others_have_told_of_their_files() {
 
 fn both_servers() -> impl Iterator<Item = Target> {
     [Z, J].into_iter().filter(|target| ClusterSetup::new(&[*target]).is_possible())
+}
+
+/// An `rm -r` right after the signal may come to the marker first.
+#[test]
+fn a_stop_does_not_bring_a_removed_marker_back() {
+    for voters in [&[Z][..], &[Z; 3]] {
+        let mut cluster = start_with_znodes(&ClusterSetup::new(voters));
+        let before = on(&cluster, 1, "rm data/version-2/syncedTo.* && ls data/version-2");
+        cluster.node_mut(1).stop();
+        assert_eq!(on(&cluster, 1, "ls data/version-2"), before);
+    }
 }
 
 #[test]
