@@ -10,7 +10,7 @@ use super::damage::start;
 use crate::harness::administered::{Administered, patient};
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
-    assert_children, create_children, kill_all_and_start, shell, start_with_leader_3,
+    assert_children, await_marker, create_children, kill_all_and_start, shell, start_with_leader_3,
 };
 use crate::support::http;
 use crate::support::outcome::{Outcome, zabkeeper};
@@ -137,6 +137,7 @@ fn check_only_copy(text: &str, is_damaged: bool, write: fn(&mut ZooKeeper)) {
 #[test]
 fn an_older_copy_over_the_files_of_a_stopped_member_loses_no_write() {
     let mut cluster = start([Z; 3]).unwrap();
+    await_marker(&cluster, 1);
     shell(&cluster.node(1).data_dir(), "cp -a version-2 ../copy");
     cluster.node_mut(2).stop();
     create_children(&mut cluster.node(3).session(), "/later", 10);

@@ -228,6 +228,12 @@ pub fn shell(dir: &Path, line: &str) -> String {
     Outcome::of(Command::new("sh").args(["-c", line]).current_dir(dir)).done()
 }
 
+/// Waits for the marker of a server's first sync, which a quorum of others may precede.
+pub fn await_marker(cluster: &Cluster, id: usize) {
+    let has_marker = || shell(&cluster.node(id).version_dir(), "ls").contains("syncedTo.");
+    cluster.await_that("the marker", || has_marker().then_some(()));
+}
+
 /// Creates `parent` with so many children.
 pub fn create_children(client: &mut ZooKeeper, parent: &str, count: usize) {
     create(client, parent, b"");

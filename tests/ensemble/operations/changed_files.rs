@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use crate::harness::administered::administered;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
-    assert_children, create, create_children, kill_all_and_start, shell, start_with_leader_3,
-    try_create,
+    assert_children, await_marker, create, create_children, kill_all_and_start, shell,
+    start_with_leader_3, try_create,
 };
 use crate::support::http;
 use crate::support::outcome::zabkeeper;
@@ -395,6 +395,7 @@ fn both_servers() -> impl Iterator<Item = Target> {
 fn a_stop_does_not_bring_a_removed_marker_back() {
     for voters in [&[Z][..], &[Z; 3]] {
         let mut cluster = start_with_znodes(&ClusterSetup::new(voters));
+        await_marker(&cluster, 1);
         let before = on(&cluster, 1, "rm data/version-2/syncedTo.* && ls data/version-2");
         cluster.node_mut(1).stop();
         assert_eq!(on(&cluster, 1, "ls data/version-2"), before);
