@@ -9,8 +9,9 @@
 //!
 //! When a member stops, it adds `.ZXID` to the name: the last transaction that it has served.
 //!
-//! A stop renames the mark at once, although an `rm -r` or `cp -r` right after `kill` can then fail. An older
-//! copy over the directory would overwrite zxids inside the file, and could come before a later rename.
+//! A stop renames the mark at once, although an `rm -r` or `cp -r` right after `kill` can then fail. If the
+//! zxids were inside the file, an older copy over the directory would overwrite them, and so hide a loss. If
+//! the rename came later, that copy could come first.
 //!
 //! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
 //! purpose, the name changes durably.
