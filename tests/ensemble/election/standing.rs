@@ -136,11 +136,21 @@ fn check_only_copy(text: &str, is_damaged: bool, write: fn(&mut ZooKeeper)) {
 
 #[test]
 fn an_older_copy_over_the_files_of_a_stopped_member_loses_no_write() {
+    check_older_copy("true");
+}
+
+#[test]
+fn an_older_copy_loses_no_write_if_a_job_has_removed_the_marker_before_the_stop() {
+    check_older_copy("rm syncedTo.*");
+}
+
+fn check_older_copy(before_stop: &str) {
     let mut cluster = start([Z; 3]).unwrap();
     await_marker(&cluster, 1);
     shell(&cluster.node(1).data_dir(), "cp -a version-2 ../copy");
     cluster.node_mut(2).stop();
     create_children(&mut cluster.node(3).session(), "/later", 10);
+    shell(&cluster.node(1).version_dir(), before_stop);
     cluster.node_mut(1).stop();
     cluster.node_mut(3).stop();
     shell(&cluster.node(1).data_dir(), "cp -a ../copy/. version-2");

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use crate::harness::administered::administered;
 use crate::harness::cluster::{Cluster, ClusterSetup};
 use crate::harness::scenarios::{
-    assert_children, await_marker, create, create_children, kill_all_and_start, shell,
-    start_with_leader_3, try_create,
+    assert_children, create, create_children, kill_all_and_start, shell, start_with_leader_3,
+    try_create,
 };
 use crate::support::http;
 use crate::support::outcome::zabkeeper;
@@ -187,7 +187,7 @@ fn a_reset_right_after_the_signal_stands(case: Case<'_>) {
     assert_children(&cluster, "/configs", 0);
 }
 
-/// `rm -r` misses the marker if the stop renames it after `rm` has read the directory.
+/// `rm -r` misses the marker if the stop renames or creates it after `rm` has read the directory.
 fn a_reset_that_misses_the_marker_stands(case: Case<'_>) {
     let mut cluster = case.start();
     case.operate(&cluster, || cluster.ids().for_each(|id| cluster.node(id).terminate()));
@@ -388,18 +388,6 @@ fn the_page_permits_no_stop_before_the_others_have_told_of_their_files() {
 
 fn both_servers() -> impl Iterator<Item = Target> {
     [Z, J].into_iter().filter(|target| ClusterSetup::new(&[*target]).is_possible())
-}
-
-/// An `rm -r` right after the signal may come to the marker first.
-#[test]
-fn a_stop_does_not_bring_a_removed_marker_back() {
-    for voters in [&[Z][..], &[Z; 3]] {
-        let mut cluster = start_with_znodes(&ClusterSetup::new(voters));
-        await_marker(&cluster, 1);
-        let before = on(&cluster, 1, "rm data/version-2/syncedTo.* && ls data/version-2");
-        cluster.node_mut(1).stop();
-        assert_eq!(on(&cluster, 1, "ls data/version-2"), before);
-    }
 }
 
 #[test]

@@ -17,7 +17,6 @@ struct Marking {
     snap_dir: PathBuf,
     log_dir: PathBuf,
     end: Option<(End, Zxid)>,
-    may_create: bool,
 }
 
 impl Marking {
@@ -26,9 +25,6 @@ impl Marking {
         let disk = self.disk.as_ref();
         let dir = &self.snap_dir;
         let marked = EndMark::find(disk, dir).and_then(|mark| {
-            if !self.may_create && mark.zxid().is_none() {
-                return Ok(());
-            }
             let must_sync = mark.excuses_logs() && self.end.is_some();
             mark.update(self.end)?;
             if must_sync { disk.sync_dir(dir).at("sync", dir) } else { Ok(()) }
@@ -45,12 +41,11 @@ impl FileTxnLog {
         self.options.force_sync.then_some((End::SyncedTo, self.last_durable))
     }
 
-    /// Marks the synced transactions at a stop, and waits for that. It creates no mark, because an `rm -r`
-    /// right after the signal may have begun with that file.
+    /// Marks the synced transactions, and waits for that.
     pub(super) fn mark_end(&mut self) {
         self.await_mark();
         if let Some(marking) = self.marking() {
-            Marking { may_create: false, ..marking }.run();
+            marking.run();
         }
     }
 
@@ -95,7 +90,6 @@ impl FileTxnLog {
     fn marking(&self) -> Option<Marking> {
         let snap_dir = self.mark_dir.clone().filter(|_| self.own_files.find_change().is_none())?;
         let disk = Arc::clone(&self.disk);
-        let log_dir = self.log_dir.clone();
-        Some(Marking { disk, snap_dir, log_dir, end: self.synced_end(), may_create: true })
+        Some(Marking { disk, snap_dir, log_dir: self.log_dir.clone(), end: self.synced_end() })
     }
 }

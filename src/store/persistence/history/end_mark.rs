@@ -11,7 +11,7 @@
 //!
 //! A stop renames the mark at once, although an `rm -r` or `cp -r` right after `kill` can then fail. If the
 //! zxids were inside the file, an older copy over the directory would overwrite them, and so hide a loss. If
-//! the rename came later, that copy could come first.
+//! the rename came later, that copy could come first. A stop creates a missing mark for the same reason.
 //!
 //! The name follows the data, so a crash can only leave an older one, which proves less. Before data go on
 //! purpose, the name changes durably.
